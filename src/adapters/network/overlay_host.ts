@@ -107,7 +107,7 @@ export class OverlayHost {
     this.#engineFilters = firewall.usesNftables;
     // The next audit tries again, and the loss of the engine's rules is reported anyway.
     await repairForwarding(firewall, signal).catch(() => signal.throwIfAborted());
-    // Older versions forward frames past the bridges with this table. Each audit tries again.
+    // A leftover table of this name forwards frames past the bridges. Each audit tries again.
     if (tables.stdout.split("\n").includes(`table netdev ${TABLE}`)) {
       await runTool(["nft", "delete", "table", "netdev", TABLE], signal);
     }

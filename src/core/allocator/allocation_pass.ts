@@ -30,7 +30,6 @@ import { isLan } from "../../model/networks/node_networks.ts";
 import { addressesIn } from "../../base/cidr.ts";
 import { ipv6For, subnet6Of } from "../../model/networks/ipv6_addresses.ts";
 import { takenMessage } from "./fixed_addresses.ts";
-import { managerBelow } from "../../model/levels.ts";
 import { isOldAddress, renumberCommand } from "../../model/networks/renumbering.ts";
 import { followsCompose } from "../../model/stacks/compose_labels.ts";
 import { addressOn, mayHavePlainTasks } from "../../model/containers/plain.ts";
@@ -235,7 +234,7 @@ export class AllocationPass {
     pool: AddressPool,
     gateways: Gateways,
   ): Pick<Network, "EngineRanges"> {
-    if (!network.Spec.Attachable || managerBelow(this.#view, "kernel", 2)) return {};
+    if (!network.Spec.Attachable) return {};
     const EngineRanges: Record<string, string> = {};
     // The owner's Compose projects on a shared network get their addresses from the engine.
     const size = isSharedNetwork(network.Spec) ? "large" : "small";

@@ -3,8 +3,9 @@ import { FleetError, messageOf } from "@/src/base/errors.ts";
 import { findPerson, hasHadAccounts } from "./core/find_person.ts";
 import { rolesOf } from "@/src/core/pki/route_roles.ts";
 import { decodeFromNode } from "@/src/model/calls/from_agent.ts";
-import { int, obj, opt, str } from "@/src/model/json.ts";
+import { obj, opt, str } from "@/src/model/json.ts";
 import type { RouteTable } from "@/src/model/calls/rpc.ts";
+import { hasOtherVersion } from "@/src/model/upgrade/gate.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Manager } from "@/src/roles/manager/manager.ts";
 import { NO_ACCOUNTS, storedAddresses } from "@/src/roles/node/identity.ts";
@@ -12,13 +13,11 @@ import { callLeader } from "@/src/roles/node/leader_dial.ts";
 import type { StateFiles } from "@/src/roles/node/ports.ts";
 import type { Running } from "@/src/roles/node/running.ts";
 import type { FoundPerson, Proof } from "@/src/model/access/person.ts";
-import { LIMITED_LEVEL } from "./model/user.ts";
 
 /** The parts of a running node that are needed to find an account. */
 type AccountsNode = Pick<Running, "manager" | "dialer" | "identity">;
 
-/** `level` is the asking node's level of `accounts`. Nodes before 0.7.0 send none. */
-const ProofBody = obj({ name: opt(str), token: opt(str), level: opt(int) });
+const ProofBody = obj({ name: opt(str), token: opt(str) });
 /** Timeout for a manager's response. The client's request is blocked in the meantime. */
 const TIMEOUT_MS = 5_000;
 /** How long a worker caches a manager's response about a client. */
@@ -129,8 +128,7 @@ export class Accounts {
     try {
       const addresses = storedAddresses(identity);
       const limits = { signal: late.signal };
-      const body = { ...proof, level: LIMITED_LEVEL };
-      const answer = await callLeader(dialer, addresses, "accounts.find", body, limits) as Answer;
+      const answer = await callLeader(dialer, addresses, "accounts.find", proof, limits) as Answer;
       this.#remember(identity.nodeId, answer.some);
       return answer;
     } finally {
@@ -167,14 +165,16 @@ export function registerAccountRoute(
   manager: () => Manager,
   clock: Clock,
 ): void {
-  table.route("accounts.find", rolesOf("accounts.find"), (body) => {
+  table.route("accounts.find", rolesOf("accounts.find"), (body, { peer }) => {
     if (!manager().leaderWork) throw new FleetError("unavailable", "this manager does not lead");
-    const { name, token, level = 0 } = decodeFromNode(ProofBody, body, "accounts.find");
+    const { name, token } = decodeFromNode(ProofBody, body, "accounts.find");
     const proof = token === undefined ? { name: name ?? "" } : { token };
-    const { found, some } = answerTo(manager().store, proof, clock.now());
-    // An older node would show a limited account all events and networks of its engine. It takes
-    // an error for a lost manager, and then serves a certificate as a viewer's.
-    const isRefused = found?.person.hideOthers && level < LIMITED_LEVEL;
+    const { store } = manager();
+    const { found, some } = answerTo(store, proof, clock.now());
+    // The worker hides the other apps, and one of another version may not. An error would not do,
+    // because a worker takes it for a lost manager, and then serves a certificate as a viewer's.
+    const worker = "nodeId" in peer ? store.get("node", peer.nodeId) : undefined;
+    const isRefused = found?.person.hideOthers && hasOtherVersion(worker);
     return Promise.resolve({ found: isRefused ? { ...found, disabled: true } : found, some });
   });
 }

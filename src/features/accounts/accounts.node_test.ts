@@ -7,6 +7,9 @@ import type { Running } from "@/src/roles/node/running.ts";
 import { world } from "@/tests/scenario/access/accounts_world.ts";
 import type { FoundPerson } from "@/src/model/access/person.ts";
 import type { Manager } from "@/src/roles/manager/manager.ts";
+import { FORMAT } from "@/src/model/upgrade/format.ts";
+import { levelsFor } from "@/src/model/upgrade/levels.ts";
+import { storeWith } from "@/tests/support/problem_state.ts";
 
 function worker() {
   const clock = new ManualClock();
@@ -81,15 +84,24 @@ Deno.test("without managers, a worker refuses only if somebody had an account, a
   await late;
 });
 
-Deno.test("a worker of 0.6.0 learns that a limited account is disabled", async () => {
+Deno.test("a worker of another version learns that a limited account is disabled", async () => {
   const { root, store } = await world();
   await root("POST", "/fleet/users", { Name: "tom", Stacks: ["blog"], HideOthers: true });
-  let find = (_: object) => Promise.resolve({ found: {} as FoundPerson });
+  let find = (_body: object, _context: object) => Promise.resolve({ found: {} as FoundPerson });
   const table = { route: (_name: string, _roles: unknown, serve: typeof find) => find = serve };
   const manager = { store, leaderWork: {} } as unknown as Manager;
   registerAccountRoute(table as unknown as RouteTable, () => manager, new ManualClock());
-  const isDisabled = async (body: object) => (await find(body)).found.disabled;
-  assert.equal(await isDisabled({ name: "tom" }), true);
-  assert.equal(await isDisabled({ name: "tom", level: 7 }), false);
-  assert.equal(await isDisabled({ name: "viewer" }), false);
+  const workerOf = (ID: string, format: number) => ({
+    ID,
+    Spec: {},
+    Role: "worker",
+    Status: { State: "ready" },
+    Description: { Levels: levelsFor(format) },
+  });
+  storeWith({ node: [workerOf("same", FORMAT), workerOf("other", FORMAT - 1)] }, store);
+  const isDisabled = async (name: string, nodeId: string) =>
+    (await find({ name }, { peer: { nodeId } })).found.disabled;
+  assert.equal(await isDisabled("tom", "other"), true);
+  assert.equal(await isDisabled("tom", "same"), false);
+  assert.equal(await isDisabled("viewer", "other"), false);
 });

@@ -4,14 +4,7 @@ import { messageOf } from "@/src/base/errors.ts";
 import type { Check } from "@/src/model/problem.ts";
 import type { Leader } from "@/src/roles/manager/cluster_work.ts";
 import { findAbsences, type Witness } from "./absences.calls.ts";
-import {
-  canStore,
-  confirmed,
-  needsWrite,
-  type Results,
-  storedResults,
-  toStore,
-} from "./record.core.ts";
+import { confirmed, needsWrite, type Results, storedResults, toStore } from "./record.core.ts";
 
 const MINUTE_MS = 60_000;
 /** Nodes reconnect and tasks start after an election, and would spoil the first round. */
@@ -30,10 +23,9 @@ export async function repeatCheckups(
   probe: () => Promise<readonly Check[]>,
   signal: AbortSignal,
 ): Promise<void> {
-  const { store, clock } = leader;
-  await sleep(clock, FIRST_ROUND_MS, signal);
+  await sleep(leader.clock, FIRST_ROUND_MS, signal);
   for (;;) {
-    if (canStore(store)) await attempt(leader, checkTwice(leader, probe, signal), signal);
+    await attempt(leader, checkTwice(leader, probe, signal), signal);
     await rest(leader, signal);
   }
 }
@@ -71,7 +63,7 @@ export async function watchAbsences(
     await save(leader, { Absent: await findAbsences([...store.all("node")], witness) });
   for (;;) {
     await sleep(clock, untilBeat(clock, ABSENCE_MS), signal);
-    if (canStore(store)) await attempt(leader, probeAndSave(), signal);
+    await attempt(leader, probeAndSave(), signal);
   }
 }
 

@@ -1,12 +1,11 @@
 /** Reads and writes the stored results of probes. */
 import { compareText } from "@/src/base/compare_text.ts";
 import type { Handlers } from "@/src/core/control/feature.ts";
-import { managerBelow } from "@/src/model/levels.ts";
 import type { Absence } from "@/src/model/nodes/absence.ts";
 import type { Node } from "@/src/model/nodes/node.ts";
 import { type Check, isProblem, type Problem } from "@/src/model/problem.ts";
 import type { View } from "@/src/model/view.ts";
-import { CHECKUP, type Checkup, CHECKUP_LEVEL, type FoundProblem, keyOf } from "./model/checkup.ts";
+import { CHECKUP, type Checkup, type FoundProblem, keyOf } from "./model/checkup.ts";
 import { isReportedByNode } from "./model/kinds.ts";
 
 const MAX_PROBLEMS = 200;
@@ -37,13 +36,10 @@ export const methods: Handlers<keyof Methods> = {
 export const storedResults = (view: View): Required<Results> =>
   view.get("checkup", CHECKUP) ?? { Problems: [], Absent: [] };
 
-/** False while a manager is too old to read the record. */
-export const canStore = (view: View): boolean => !managerBelow(view, "checkups", CHECKUP_LEVEL);
-
-/** Whether the results differ from the stored ones, and can be stored. */
+/** Whether the results differ from the stored ones. */
 export function needsWrite(view: View, results: Results): boolean {
   const stored = storedResults(view);
-  return canStore(view) && textOf({ ...stored, ...results }) !== textOf(stored);
+  return textOf({ ...stored, ...results }) !== textOf(stored);
 }
 
 const textOf = ({ Problems, Absent }: Required<Results>): string =>

@@ -111,7 +111,7 @@ async function unaskedWarning(
   if (unasked.length === 0) return undefined;
   return `the proxy on ${listText(unasked)} cannot confirm ${
     rulesText(serviceNames)
-  }, because its node is down or has an older fleet`;
+  }, because its node is down or has another version of fleet`;
 }
 
 const rulesText = (serviceNames: readonly string[]): string =>

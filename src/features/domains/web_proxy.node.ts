@@ -68,7 +68,7 @@ export class WebProxy {
   #picture: Picture = EMPTY_PICTURE;
   #silent = NO_SILENT_PEERS;
   #web: WebAssignment | undefined;
-  /** Absent beside `#web` only under a leader of 0.7.0, whose nodes have no receivers. */
+  /** Absent beside `#web` only while an upgrade has not reached the leader. */
   #receiver: ReceiverAssignment | undefined;
   #certificates = new Map<string, string>();
   #isTold = false;

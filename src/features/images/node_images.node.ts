@@ -70,7 +70,7 @@ export class NodeImages {
     return await this.#ask(call, signal) === true;
   }
 
-  /** A number that changes while the leader fetches layers. Leaders before 0.4.0 refuse this. */
+  /** A number that changes while the leader fetches layers. */
   async fetched(signal: AbortSignal): Promise<number> {
     return Number(await this.#ask({ ask: "fetched" }, signal));
   }

@@ -19,12 +19,10 @@ export type ChannelSpec = Infer<typeof ChannelSpec>;
 const causeFields = { Key: str, Kind: str, Severity: str, Subject: str, Title: str };
 const Cause = obj({
   ...causeFields,
-  /** The names of the apps that it has kept from their visitors. Needs {@link ALERT_LEVEL}. */
+  /** The names of the apps that it has kept from their visitors. */
   Apps: opt(list(str)),
 });
 export type Cause = Infer<typeof Cause>;
-
-export const ALERT_LEVEL = 7;
 
 /** The beginning or the end of a cause, or a notice. */
 const News = obj({
@@ -34,9 +32,9 @@ const News = obj({
   Type: oneOf(["problem", "over", "test", "notice"]),
   Text: str,
   WayOut: str,
-  /** What has happened to the apps, as the title of the message. Needs {@link ALERT_LEVEL}. */
+  /** What has happened to the apps, as the title of the message. */
   Headline: opt(str),
-  /** The command that ends the message. Needs {@link ALERT_LEVEL}. */
+  /** The command that ends the message. */
   Next: opt(obj({ Aim: str, Command: str })),
 });
 export type News = Infer<typeof News>;

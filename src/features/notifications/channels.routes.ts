@@ -1,7 +1,7 @@
 import type { Backend } from "@/src/api/backend.ts";
 import { read } from "@/src/api/routes/read.ts";
 import { type Route, route } from "@/src/api/routes/route.ts";
-import { checkManagersNotify, findChannel } from "./core/methods.ts";
+import { findChannel } from "./core/methods.ts";
 import { ChannelSpec, listedChannel } from "./channel.model.ts";
 
 const idOf = async (backend: Backend, name: string, signal: AbortSignal): Promise<string> =>
@@ -23,8 +23,6 @@ export const channelRoutes: readonly Route[] = [
     body: [ChannelSpec, "channel"],
     async serve(c, { backend, body: spec }) {
       const { signal } = c.req.raw;
-      // An older leader would only say that it does not know the method.
-      await backend.read(checkManagersNotify, signal);
       const { id, secret } = await backend.call("channel.create", { spec }, signal);
       return c.json({ ID: id, ...(secret ? { Secret: secret } : {}) }, 201);
     },

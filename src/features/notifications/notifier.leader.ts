@@ -2,22 +2,13 @@ import { sleep, untilBeat } from "@/src/base/clock.ts";
 import { messageOf } from "@/src/base/errors.ts";
 import { listProblems } from "@/src/core/problems/list.ts";
 import type { Managers } from "@/src/model/cluster/tolerance.ts";
-import { managerBelow } from "@/src/model/levels.ts";
 import type { Leader } from "@/src/roles/manager/cluster_work.ts";
 import { type Described, findCauses } from "./core/causes.ts";
 import { type Message, messageFor, type Refusal, senderName } from "./core/message.ts";
 import { withNotices } from "./core/notices.ts";
-import {
-  afterAttempt,
-  dueNews,
-  forOlderManagers,
-  hasRoom,
-  isPaused,
-  testNews,
-  withNews,
-} from "./core/outbox.ts";
+import { afterAttempt, dueNews, hasRoom, isPaused, testNews, withNews } from "./core/outbox.ts";
 import { Sightings } from "./core/sightings.ts";
-import { ALERT_LEVEL, type Channel, type ChannelSpec, type News } from "./channel.model.ts";
+import type { Channel, ChannelSpec, News } from "./channel.model.ts";
 import { withLastLines } from "./last_lines.leader.ts";
 
 const LOOK_MS = 5_000;
@@ -100,8 +91,7 @@ export class Notifier {
     const untold = causes.filter((cause) =>
       channels.some(({ Open }) => !Open.some(({ Key }) => Key === cause.Key))
     );
-    const whole = await withLastLines(this.#options, untold, group.signal);
-    return managerBelow(store, "notifications", ALERT_LEVEL) ? whole.map(forOlderManagers) : whole;
+    return await withLastLines(this.#options, untold, group.signal);
   }
 
   #sendDue(): void {

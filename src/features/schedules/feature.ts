@@ -4,13 +4,11 @@ import { judgeRestart } from "./core/scheduled_restart.ts";
 import { endOldRuns } from "./core/restored_runs.ts";
 import { leadScaling } from "./load_scaler.leader.ts";
 import { problems } from "./core/problems.ts";
-import { checkDays } from "./core/days.ts";
 
 export const schedules: Feature = {
   name: "schedules",
   problems,
   tables: {},
-  settle: checkDays,
   beforeTasks: keepSchedule,
   afterTasks: judgeRestart,
   afterRestore: endOldRuns,

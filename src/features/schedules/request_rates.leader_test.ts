@@ -3,18 +3,10 @@ import { FleetError } from "@/src/base/errors.ts";
 import { ManualClock } from "@/tests/support/manual_clock.ts";
 import { TestCluster } from "@/tests/support/test_cluster.ts";
 import { RequestRates } from "./request_rates.leader.ts";
-import { levelsOf } from "@/src/model/levels.ts";
-import { FEATURES } from "@/src/wiring/features.ts";
 
 async function world() {
   const cluster = new TestCluster();
   for (const node of ["n1", "n2"]) cluster.addNode(node);
-  for (const id of ["n1", "n2"]) {
-    cluster.updateNode(
-      id,
-      (node) => ({ ...node, Description: { ...node.Description, Levels: levelsOf(FEATURES) } }),
-    );
-  }
   const JoinTokens = { Worker: "", Manager: "" };
   cluster.write((tx) =>
     tx.create("cluster", {

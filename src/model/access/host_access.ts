@@ -70,9 +70,8 @@ export function deviceText({ host, container, permissions }: HostDevice): string
 }
 
 /**
- * The labels for host access that a node applies. Only the spelling `fleet.NAME` counts, because an
- * older leader does not check `io.fleet.NAME`. A newer leader adds the first spelling to the tasks
- * that it sends.
+ * The labels for host access that a node applies. Only the spelling `fleet.NAME` counts, because a
+ * stored `io.fleet.NAME` can be unchecked. The leader adds the first spelling for a checked one.
  */
 export function grantedAccess({ Labels = {} }: ContainerSpec): ContainerSpec {
   const isGranted = ([name]: [string, string]) => [PRIVILEGED_LABEL, DEVICES_LABEL].includes(name);

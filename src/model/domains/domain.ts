@@ -16,8 +16,6 @@ const PATH = /^\/[\w.~!$&'()*+;=@%/-]*$/;
 const MAX_PATH = 1_024;
 export const MAX_DOMAINS = 100;
 export const MAX_ALLOWED = 100;
-/** The level of fleet (0.3.0) from which managers store `Allow`, and nodes obey it. */
-export const ALLOW_LEVEL = 3;
 
 export { checkLogin } from "./domain_logins.ts";
 

@@ -17,7 +17,7 @@ export const OPENS_WEB = "opens ports 80 and 443 on every node";
 /**
  * Says why fleet's proxy does not serve this spec's Traefik labels, such as that something else has
  * port 80 or 443. Undefined if it does serve them. An empty text means that it does not, and that
- * the user needs no remark: a Traefik of the cluster serves them, or a manager is too old.
+ * the user needs no remark: a Traefik of the cluster serves them.
  */
 export function traefikObstacle(view: View, spec: ServiceSpec, id: string): string | undefined {
   const proxy = proxyOf(view)?.ID;
@@ -35,13 +35,7 @@ export function traefikObstacle(view: View, spec: ServiceSpec, id: string): stri
     const taken = webPortsTaken(node);
     return `${taken}; once it is removed, "fleet service update ${spec.Name}" lets fleet's proxy take over`;
   }
-  // All managers must support the `Domains` field of services, because older managers would drop
-  // it. Every manager that supports `Domains` also reports `Description.Volumes`, so the presence
-  // of `Volumes` serves as the version check.
-  const managersKnowDomains = [...view.all("node")].every(({ Role, Description }) =>
-    Role !== "manager" || !Description || Description.Volumes !== undefined
-  );
-  return managersKnowDomains ? undefined : "";
+  return undefined;
 }
 
 /**

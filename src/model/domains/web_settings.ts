@@ -32,7 +32,7 @@ export const WebSettings = obj({
   Dashboard: opt(obj({
     Port: int,
     Domain: opt(str),
-    /** The addresses that may open `Domain`, as for any domain. Since 0.3.0. */
+    /** The addresses that may open `Domain`, as for any domain. */
     Allow: opt(list(str)),
     /** Internal: by the manager's id. */
     Certificates: opt(map(DashboardCertificate)),

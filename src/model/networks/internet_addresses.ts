@@ -94,7 +94,7 @@ export const internetAddressesOf: (node: Node) => readonly string[] = perObject(
 });
 
 /**
- * A node of 0.4.0 reports no internet addresses, so the addresses that it gives to its peers count.
+ * In a description without `InternetAddrs`, the addresses that the node gives to its peers count.
  * `Status.Addr` never counts, because it can be a home router's.
  */
 function publicPeerAddresses({ Description, Tunnel }: Node): string[] {

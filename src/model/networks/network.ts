@@ -57,7 +57,7 @@ export const Network = obj({
   Former: opt(list(FormerAddress)),
   /**
    * Internal: the nodes that have yet to remove the local network that this one replaces, and why
-   * the last try has failed. See `shared_networks.ts`. Level 6.
+   * the last try has failed. See `shared_networks.ts`.
    */
   Sharing: opt(obj({ Local: list(obj({ NodeID: str })), Problem: opt(str) })),
 });

@@ -27,7 +27,7 @@ export interface OverlayPath {
   readonly Route?: { readonly To: string; readonly Device?: string; readonly Gateway?: string };
 }
 
-/** The result of a TCP connection from a node. Older agents omit `at` and `tunnelled`. */
+/** The result of a TCP connection from a node. */
 export interface Reached {
   readonly ok: boolean;
   readonly ms: number;

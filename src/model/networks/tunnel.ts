@@ -21,10 +21,7 @@ export const TunnelSettings = obj({
   Port: uint,
   /** False while the nodes try the tunnel, and containers still use the plain network. */
   Carries: bool,
-  /**
-   * A limit on the tunnel's MTU, if some path between nodes carries only smaller packets. Stored
-   * only once all managers run 0.3.0 (level 3) or newer.
-   */
+  /** A limit on the tunnel's MTU, if some path between nodes carries only smaller packets. */
   Mtu: opt(uint),
 });
 export type TunnelSettings = Infer<typeof TunnelSettings>;

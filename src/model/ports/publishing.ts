@@ -4,8 +4,6 @@
  * nodes.
  */
 import { compareText } from "../../base/compare_text.ts";
-import { PLAIN_LEVEL } from "../containers/plain.ts";
-import { nodeLevel } from "../levels.ts";
 import { optionsOf } from "../networks/endpoint_options.ts";
 import { portKey } from "./free_ports.ts";
 import { NAME_SOCKET_PORT } from "../networks/network.ts";
@@ -33,7 +31,7 @@ type Published = Pick<Service, "Spec" | "Endpoint">;
  * through which the mesh reaches it.
  */
 export function publishingOn(view: View, task: Task, node: Node): Publishing | undefined {
-  if (!task.Plain || nodeLevel(node, "kernel") < PLAIN_LEVEL) return undefined;
+  if (!task.Plain) return undefined;
   const service = view.get("service", task.ServiceID ?? "");
   const attachments = task.NetworksAttachments ?? [];
   const ownNetworks = attachments.filter((attachment) => !isOnMesh(task, attachment));

@@ -121,13 +121,6 @@ Deno.test("a dead node's floating address, copies and skipped runs join its mess
   assert.deepEqual(await c.titles(10 * MINUTE), ["job is down"]);
 });
 
-Deno.test("a manager of 0.6.0 gets no fields that it would drop", async () => {
-  const c = await cluster("ntfy");
-  storeWith({ service: [service("web")], task: [task("failed")] }, c.store);
-  c.set("node", "2", { Role: "manager" });
-  assert.deepEqual(await c.titles(MINUTE), ["web: Tasks fail"]);
-});
-
 Deno.test("a problem joins a dead node by its facts, not by a word in its sentence", async () => {
   const c = await cluster("webhook");
   const LastBackup = (NodeID: string) => ({
@@ -282,8 +275,6 @@ Deno.test("channels are for administrators, and no answer has their settings", a
     const { status, text } = await add(spec);
     assert.deepEqual([status, text.includes("secret")], [400, false]);
   }
-  c.set("node", "2", { Role: "manager" });
-  assert.match((await add({})).text, /h2 .* too old for new channels/);
   await admin("DELETE", "/fleet/channels/slack");
   await c.clock.advance(MINUTE);
   assert.equal(c.clock.timers, 0);

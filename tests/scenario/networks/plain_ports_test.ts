@@ -46,12 +46,11 @@ Deno.test("the node's version and addresses decide, and a kept container must fi
     return { ...task, ...(Publishing && { Publishing }) };
   };
   const Overlay = { OwnAddrs: ["192.168.1.5"] };
-  const [has, lacks, old] = [on({ Overlay }), on({}), on({ Overlay, Levels: { kernel: 4 } })];
+  const has = on({ Overlay });
+  const lacks = on({});
   assert.equal(shown(has), "8080 shop_default");
-  for (const one of [lacks, old]) {
-    assert.equal(shown(one), "shop_default ingress");
-    assert.deepEqual([canPublish(one, has), canPublish(has, one)], [true, false]);
-  }
+  assert.equal(shown(lacks), "shop_default ingress");
+  assert.deepEqual([canPublish(lacks, has), canPublish(has, lacks)], [true, false]);
 });
 
 Deno.test("only the task's node has the engine's port, until the task has ended", async () => {

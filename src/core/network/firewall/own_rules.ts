@@ -13,7 +13,7 @@ const meshRules = (chain: string, bridge: string, verdict: string): string[] => 
   `-A ${chain} -i ${bridge} -m conntrack --ctstate RELATED,ESTABLISHED --ctdir REPLY -j ${verdict}`,
 ];
 
-/** Also true for the rules that versions before 0.5.0 put into `DOCKER-USER`. */
+/** Also true for such rules in `DOCKER-USER`, from where they are removed. */
 function isMeshRule(line: string): boolean {
   const [, chain, bridge = "", verdict = ""] =
     /^-A (\S+) -[io] (fl-\d+\+?) .* -j (ACCEPT|RETURN)$/.exec(line) ?? [];
@@ -27,7 +27,7 @@ const nameRules = (bridges: string): string[] =>
     "-m addrtype --dst-type LOCAL --limit-iface-in -j ACCEPT"
   );
 
-/** Versions before 0.5.0 wrote `fl-+`, which also matches the tunnel's device. */
+/** Also true for rules with `fl-+`. They match the tunnel's device too, and so are replaced. */
 const isNameRule = (line: string): boolean =>
   nameRules(/^-A INPUT -i (fl-\d?\+)/.exec(line)?.[1] ?? "").includes(line);
 

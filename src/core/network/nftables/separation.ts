@@ -44,7 +44,7 @@ export function betweenTasks(
     // A task also accepts IPv6, broadcasts, and packets for its addresses on other networks.
     `iifname "veth*" ether daddr ${inNetwork} ${toOthers} drop`,
     `iifname "veth*" ether saddr ${inNetwork} ${toOthers} ether type != arp drop`,
-    // A node of an older version passes on everything that its tasks send.
+    // A node whose kernel cannot filter bridges passes on everything that its tasks send.
     rule`iifname "${vxlan}" ip saddr ${subnet} ip saddr != ${setOf(nodes)} ${toTask} drop`,
   ];
 }

@@ -13,9 +13,9 @@ const RELAY_MATCH = `-i ${DEVICE} -o ${DEVICE} -m comment --comment fleet-tunnel
 const RELAY = `FORWARD ${RELAY_MATCH}`;
 /** FLEET-FORWARD leads to DOCKER-USER while the engine's rules are gone. */
 const TO_OWNERS_RULES = /^-A FORWARD -j (DOCKER-USER|FLEET-FORWARD)$/;
-/** The rules of 0.4.0. The first one without the second is the owner's own. */
-const OLD_INPUT = `INPUT -i ${DEVICE} -j ACCEPT`;
-const OLD_RELAY = `FORWARD -i ${DEVICE} -o ${DEVICE} -j ACCEPT`;
+/** A pair of rules that opens the whole tunnel is fleet's. The first alone is the owner's own. */
+const WIDE_INPUT = `INPUT -i ${DEVICE} -j ACCEPT`;
+const WIDE_RELAY = `FORWARD -i ${DEVICE} -o ${DEVICE} -j ACCEPT`;
 
 /**
  * The arguments of the calls of `iptables` that open these ports and no others. Additions come
@@ -31,7 +31,7 @@ export function planOpenings(ports: readonly OwnPort[], filter: readonly string[
     ...filter.includes(`-A ${JUMP}`) ? [] : [`-I ${JUMP}`],
     ...planRelay(filter),
     ...had.filter((line) => !wanted.includes(line)).map(deletion),
-    ...planOldRemoval(filter),
+    ...planWideRemoval(filter),
   ];
 }
 
@@ -41,7 +41,7 @@ export function planRemoval(filter: readonly string[]): string[] {
     ...deletions(JUMP, filter),
     ...deletions(RELAY, filter),
     ...filter.includes(`-N ${CHAIN}`) ? [`-F ${CHAIN}`, `-X ${CHAIN}`] : [],
-    ...planOldRemoval(filter),
+    ...planWideRemoval(filter),
   ];
 }
 
@@ -71,9 +71,9 @@ function planRelay(filter: readonly string[]): string[] {
   ];
 }
 
-function planOldRemoval(filter: readonly string[]): string[] {
-  const relays = deletions(OLD_RELAY, filter);
-  return relays.length > 0 ? [...deletions(OLD_INPUT, filter), ...relays] : [];
+function planWideRemoval(filter: readonly string[]): string[] {
+  const relays = deletions(WIDE_RELAY, filter);
+  return relays.length > 0 ? [...deletions(WIDE_INPUT, filter), ...relays] : [];
 }
 
 const deletion = (line: string): string => line.replace("-A", "-D");

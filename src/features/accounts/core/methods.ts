@@ -23,10 +23,9 @@ interface Methods {
   };
   /**
    * Changes an account, except for its name, and ends its sessions. The leader applies `change` to
-   * the newest spec, so that two changes at the same time both take effect. If `change` is omitted,
-   * or the leader runs an older version, `spec` replaces the whole spec.
+   * the newest spec, so that two changes at the same time both take effect.
    */
-  "user.update": { args: { id: string; spec: UserSpec; change?: UserChange }; result: null };
+  "user.update": { args: { id: string; change: UserChange }; result: null };
   "user.remove": { args: { id: string }; result: null };
   /**
    * Sets an account's password hash to `password`, and ends all of the account's sessions except

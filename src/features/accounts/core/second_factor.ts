@@ -4,9 +4,7 @@ import { FleetError } from "@/src/base/errors.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";
 import { find } from "@/src/core/control/lookup.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
-import { checkFloor } from "@/src/model/cluster/floor.ts";
 import { timeMs, timeText } from "@/src/model/meta.ts";
-import type { View } from "@/src/model/view.ts";
 import { auditRefusal } from "@/src/core/control/audit.ts";
 
 /** After this many wrong codes in a row, each attempt waits twice as long as the last. */
@@ -14,14 +12,10 @@ const MAX_WRONG = 5;
 const FIRST_WAIT_MS = 30_000;
 const LAST_WAIT_MS = 86_400_000;
 
-/** An older manager would accept the password alone. @throws FleetError unavailable */
-export const checkManagersAskCodes = (view: View): void => checkFloor(view, "second factors");
-
 export function addFactor(
   { tx }: ControlContext,
   { id, factor, password, keep }: ControlArgs<"user.add-factor">,
 ): null {
-  checkManagersAskCodes(tx);
   const user = find(tx, "user", id);
   const { Name } = user.Spec;
   if (user.Factor) throw new FleetError("conflict", `${Name} has a second factor: remove it first`);

@@ -3,7 +3,6 @@ import type { ControlContext } from "@/src/core/control/context.ts";
 import { findCluster } from "@/src/core/control/lookup.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
 import { checkRights } from "./users.ts";
-import { checkFloor } from "@/src/model/cluster/floor.ts";
 
 const MAX_RULES = 50;
 const MAX_NAME = 40;
@@ -13,7 +12,7 @@ const MAX_NAME = 40;
  */
 const LOOPBACK = /^http:\/\/(localhost|127\.\d+\.\d+\.\d+|\[::1\])(:\d+)?(\/|$)/;
 
-/** Sets or removes single sign-on. @throws FleetError invalid, not-found, unavailable */
+/** Sets or removes single sign-on. @throws FleetError invalid, not-found */
 export function setSignOn({ tx }: ControlContext, { signOn }: ControlArgs<"sign-on.set">): null {
   const { SignOn: before, ...cluster } = findCluster(tx);
   if (before && before.Issuer !== signOn?.Issuer) {
@@ -29,7 +28,6 @@ export function setSignOn({ tx }: ControlContext, { signOn }: ControlArgs<"sign-
     tx.update("cluster", cluster);
     return null;
   }
-  checkFloor(tx, "changes of single sign-on");
   const refuse = (sentence: string) => {
     throw new FleetError("invalid", sentence);
   };

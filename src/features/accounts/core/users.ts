@@ -1,15 +1,7 @@
 import { FleetError } from "@/src/base/errors.ts";
 import { globMatcher } from "@/src/base/glob.ts";
-import { checkFloor } from "@/src/model/cluster/floor.ts";
 import { timeText } from "@/src/model/meta.ts";
-import {
-  changedUserSpec,
-  dayOf,
-  isCurrent,
-  type User,
-  type UserChange,
-  type UserSpec,
-} from "../model/user.ts";
+import { changedUserSpec, dayOf, isCurrent, type User, type UserSpec } from "../model/user.ts";
 import { clusterOf, type View } from "@/src/model/view.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";
 import { find } from "@/src/core/control/lookup.ts";
@@ -35,13 +27,12 @@ export const isUserName = (text: string): boolean => NAME.test(text);
 /**
  * Creates an account.
  * @throws FleetError conflict if the name or sign-on identity is taken, or the cluster has too many
- * users; invalid for a bad spec; unavailable while any manager is too old to support accounts
+ * users; invalid for a bad spec
  */
 export function createUser(
   { tx, newId }: ControlContext,
   { spec, password, byRule }: ControlArgs<"user.create">,
 ): { id: string } {
-  checkFloor(tx, "new users");
   checkUser(tx, spec);
   if (tx.byName("user", spec.Name)) {
     throw new FleetError("conflict", `user ${spec.Name} already exists`);
@@ -122,23 +113,15 @@ function issuerOf(view: View, { SignOn }: UserSpec): Pick<User, "Issuer"> {
 }
 
 /**
- * Builds the arguments of `user.update`. They contain both the change and the complete resulting
- * spec, because a leader that runs an older version reads only the spec.
- */
-export function updateArgs({ ID, Spec }: User, change: UserChange): ControlArgs<"user.update"> {
-  return { id: ID, spec: changedUserSpec(Spec, change), change };
-}
-
-/**
  * Updates an account; its name cannot change. Also ends the account's sessions, because they carry
  * the old permissions.
  */
 export function updateUser(
   { tx }: ControlContext,
-  { id, spec, change }: ControlArgs<"user.update">,
+  { id, change }: ControlArgs<"user.update">,
 ): null {
   const user = find(tx, "user", id);
-  const next = { ...(change ? changedUserSpec(user.Spec, change) : spec), Name: user.Spec.Name };
+  const next = { ...changedUserSpec(user.Spec, change), Name: user.Spec.Name };
   checkUser(tx, next, id);
   const { Issuer, ...rest } = user;
   const issuer = next.SignOn !== user.Spec.SignOn

@@ -1,7 +1,7 @@
 import type { Clock } from "@/src/base/clock.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
-import { isUserName, updateArgs } from "../core/users.ts";
+import { isUserName } from "../core/users.ts";
 import { isLimited, type User, type UserSpec } from "../model/user.ts";
 import { clusterOf, type View } from "@/src/model/view.ts";
 import type { Backend } from "@/src/api/backend.ts";
@@ -115,7 +115,7 @@ export class SignOns<Begun> {
     const rule = ruleFor(signOn, claims);
     if (!rule && user) {
       // A disabled account keeps its name and its tokens, in case the person gets the role again.
-      const args = updateArgs(user, { Disabled: true });
+      const args = { id: user.ID, change: { Disabled: true } };
       await this.#backend.call("user.update", args, signal, ACTOR);
       throw new FleetError("forbidden", `${signOn.Name} no longer gives ${name} a role here`);
     }
@@ -133,12 +133,8 @@ export class SignOns<Begun> {
     if (user === undefined) {
       ({ id } = await this.#backend.call("user.create", { spec, byRule: true }, signal, ACTOR));
     } else if (!hasRights(user.Spec, spec)) {
-      const args = updateArgs(user, {
-        Role: rule.Role,
-        Stacks: stacks ?? [],
-        SignOn: subject,
-      });
-      await this.#backend.call("user.update", args, signal, ACTOR);
+      const change = { Role: rule.Role, Stacks: stacks ?? [], SignOn: subject };
+      await this.#backend.call("user.update", { id: user.ID, change }, signal, ACTOR);
     }
     const { value: now } = await this.#backend.read((view) => view.get("user", id!));
     if (now) return now;

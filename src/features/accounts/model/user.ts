@@ -4,9 +4,6 @@ import { type Role, ROLES } from "@/src/model/access/roles.ts";
 import { coversStack, type Person } from "@/src/model/access/person.ts";
 import type { View } from "@/src/model/view.ts";
 
-/** The level of `accounts` that limited accounts need. An older node would show them all apps. */
-export const LIMITED_LEVEL = 7;
-
 export const UserSpec = obj({
   Name: str,
   Role: oneOf(ROLES),
@@ -161,7 +158,7 @@ export const dayOf = (ms: number): string => timeText(ms).slice(0, 10);
 
 /**
  * Whether only administrators can change the stack, and have made all of these `versions`.
- * Versions before level 5 know their author only by the name in the audit log.
+ * It is for versions that name their author only as the audit log does.
  */
 export function isOfAdministrators(
   view: View,

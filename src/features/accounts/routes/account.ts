@@ -6,7 +6,6 @@ import { createToken, findUser, shownUser, TokenBody } from "./users.ts";
 import { type Route, route } from "@/src/api/routes/route.ts";
 import { ownLogin, type Person } from "@/src/model/access/person.ts";
 import type { RouteParts } from "@/src/api/routes/parts.ts";
-import { checkManagersAskCodes } from "../core/second_factor.ts";
 import { BASE32, SECRET_DIGITS } from "../model/totp.ts";
 import { checkCode, newRecoveryCodes, recoveryHash, stepOf } from "../handlers/codes.ts";
 
@@ -79,7 +78,6 @@ export const accountRoutes: readonly Route[] = [
     async serve(c, parts) {
       const { backend, body: { Password, Secret, Code } } = parts;
       const { hash, ids } = await withPassword(parts, Password, "add a second factor");
-      await backend.read(checkManagersAskCodes);
       if (!SECRET.test(Secret)) {
         throw new FleetError("invalid", `the secret must be ${SECRET_DIGITS} digits of Base32`);
       }

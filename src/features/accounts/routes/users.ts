@@ -1,7 +1,6 @@
 import type { Context } from "hono";
 import { NS_PER_MS } from "@/src/base/duration.ts";
 import { FleetError } from "@/src/base/errors.ts";
-import { updateArgs } from "../core/users.ts";
 import { bool, type Infer, int, list, obj, oneOf, opt, str } from "@/src/model/json.ts";
 import { ROLES } from "@/src/model/access/roles.ts";
 import {
@@ -73,11 +72,8 @@ export const userRoutes: readonly Route[] = [
     dashboard: "operator",
     body: [UserChange, "user"],
     async serve(c, { backend, body: change }) {
-      await backend.call(
-        "user.update",
-        updateArgs(await userOf(backend, c), change),
-        c.req.raw.signal,
-      );
+      const { ID: id } = await userOf(backend, c);
+      await backend.call("user.update", { id, change }, c.req.raw.signal);
       return c.body(null, 200);
     },
   }),

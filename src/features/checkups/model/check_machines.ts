@@ -57,7 +57,7 @@ export async function checkNode(
     const askedMs = now();
     const health = await ask(id, MACHINE_CALLS.health, {});
     const aheadMs = aheadMsOf(health.TimeMs, askedMs, now());
-    // An older node, or a person without the right, gets the problem without the figures.
+    // A person without the right gets the problem without the figures.
     const used = measuresDisks && isFilling(health) && !health.Engine.Frozen
       ? await ask(id, MACHINE_CALLS.disks, {}).catch(() => [])
       : [];

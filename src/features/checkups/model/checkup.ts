@@ -4,7 +4,6 @@ import { metaFields } from "@/src/model/meta.ts";
 import { ABSENCES } from "@/src/model/nodes/absence.ts";
 import { type Check, isProblem, type Problem, type ProblemList } from "@/src/model/problem.ts";
 
-export const CHECKUP_LEVEL = 6;
 /** The id of the table's only record. */
 export const CHECKUP = "cluster";
 

@@ -76,7 +76,7 @@ export function diskChecks(
 }
 
 function explain(all: readonly DiskUse[]): { what: string; ways: string[] } {
-  // A newer node may know more kinds.
+  // The report is not decoded, so it can have unknown kinds.
   const uses = all.filter(({ Kind }) => Object.hasOwn(USES, Kind))
     .sort((a, b) => (b.Bytes ?? 0) - (a.Bytes ?? 0));
   const total = uses.reduce((sum, { Bytes = 0 }) => sum + Bytes, 0);

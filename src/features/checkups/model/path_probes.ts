@@ -117,7 +117,7 @@ async function dataPaths(
 
 async function testPair(ask: Ask, pair: Pair): Promise<Tested> {
   const { from, to } = pair;
-  // An older agent cannot run the test, but its kernel answers the other node's packets.
+  // A node without an address for containers cannot run the test, but its kernel answers.
   const [asker, peer] = from.DataPath ? [from, to] : [to, from];
   const path = asker.DataPath &&
     await ask(asker.id, MACHINE_CALLS.overlay, { peer: peer.id });

@@ -1,13 +1,11 @@
 import { FleetError } from "@/src/base/errors.ts";
 import { printableSentence } from "@/src/base/printable.ts";
 import { authorityOf, type Certificate, NO_AUTHORITY } from "../model/certificate.ts";
-import { checkFloor } from "@/src/model/cluster/floor.ts";
 import { hostName } from "@/src/model/domains/domain.ts";
 import { timeText } from "@/src/model/meta.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";
 import { findCluster } from "@/src/core/control/lookup.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
-import { checkManagersKnow } from "@/src/core/control/manager_versions.ts";
 import type { WebSettings } from "@/src/model/domains/web_settings.ts";
 import { checkedProxies } from "./trusted_proxies.ts";
 
@@ -24,7 +22,6 @@ export function updateWeb(
   { tx, nowMs }: ControlContext,
   { settings }: ControlArgs<"web.update">,
 ): null {
-  checkFloor(tx, "changes of the domains' settings");
   const { Email, Authority, DnsHook, Config } = settings;
   const refuse = (sentence: string) => {
     throw new FleetError("invalid", sentence);
@@ -203,8 +200,5 @@ function recordOf({ tx, newId }: ControlContext, name: string): Certificate | Ne
 
 function store({ tx }: ControlContext, record: Certificate | New): void {
   if ("Version" in record) tx.update("certificate", record);
-  else {
-    checkManagersKnow(tx, "domains");
-    tx.create("certificate", record);
-  }
+  else tx.create("certificate", record);
 }

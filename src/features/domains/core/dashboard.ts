@@ -4,7 +4,6 @@ import { isSameJson } from "@/src/base/same_json.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";
 import { findCluster } from "@/src/core/control/lookup.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
-import { checkFloor } from "@/src/model/cluster/floor.ts";
 import { hasPort } from "@/src/model/ports/port_ranges.ts";
 import { DASHBOARD_PORT, dashboardOf, managerHost } from "@/src/model/cluster/dashboard.ts";
 import { parseDomain } from "@/src/model/domains/domain.ts";
@@ -18,14 +17,13 @@ import { ensureProxy } from "./domains.ts";
 
 /**
  * Makes all managers serve the dashboard. Omitted settings stay; an empty domain removes it.
- * @throws FleetError invalid, conflict, unavailable while a manager is too old
+ * @throws FleetError invalid, conflict
  */
 export function enableDashboard(
   context: ControlContext,
   args: ControlArgs<"dashboard.enable">,
 ): null {
   const { tx } = context;
-  checkFloor(tx, "fleet ui enable");
   const { Domain: before, Allow = [], ...kept } = dashboardOf(tx) ?? { Port: DASHBOARD_PORT };
   const { port: Port = kept.Port, domain = before && [before, ...Allow].join(",allow=") } = args;
   const problem = portProblem(tx, Port);

@@ -1,8 +1,6 @@
 import assert from "node:assert/strict";
-import { levelsUpTo } from "@/tests/support/levels.ts";
 import { TestCluster } from "@/tests/support/test_cluster.ts";
 import { dashboardOf } from "@/src/model/cluster/dashboard.ts";
-import { FLOOR_LEVEL } from "@/src/model/cluster/floor.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { Assignment } from "@/src/model/calls/session.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
@@ -17,7 +15,6 @@ function world() {
   cluster.addNode("m", {
     Role: "manager",
     ManagerAddr: "10.1.0.1:2377",
-    Description: { Levels: levelsUpTo(FLOOR_LEVEL) },
   });
   cluster.addNode("w");
   const enable = (args: { port?: number; domain?: string } = {}) =>

@@ -21,7 +21,7 @@ const published = (port: number, Protocol: "tcp" | "udp" = "tcp") => ({
 
 function world(): TestCluster {
   const cluster = new TestCluster();
-  cluster.addNode("n1", { Description: { Hostname: "n1", Levels: { domains: 2 } } });
+  cluster.addNode("n1", { Description: { Hostname: "n1" } });
   const JoinTokens = { Worker: "", Manager: "" };
   cluster.write((tx) =>
     tx.create("cluster", { ID: "c", Spec: {}, RootCA: { CACert: "", JoinTokens } })
@@ -224,7 +224,7 @@ Deno.test("the proxy reaches the tasks of a service that gets its first domain d
   assert.equal(cluster.service("a").PreviousSpec?.TaskTemplate?.ContainerSpec?.Image, "app:1");
 });
 
-Deno.test("bad domains that an older manager stored are reported, and reach no older node", () => {
+Deno.test("stored domains that are bad are reported, and reach no proxy", () => {
   const cluster = world();
   cluster.perform("service.create", { spec: spec("a", { "fleet.domain": "a.lan" }) });
   const login = `ann:$2y$05$${"a".repeat(53)}`;
@@ -232,7 +232,6 @@ Deno.test("bad domains that an older manager stored are reported, and reach no o
     { Host: "a.lan", Logins: [login, `\0${login}`] },
     { Host: "b.lan", Logins: [`\0${login}`] },
     { Host: "c.lan", Path: `/${"x".repeat(70_000)}` },
-    { Host: "nothing" },
   ].map((domain) => ({ ...domain, Port: 80, Plain: true }));
   cluster.write((tx) => tx.update("service", { ...tx.byName("service", "a")!, Domains }));
   const ServiceID = cluster.store.byName("service", "fleet-proxy")!.ID;
@@ -258,38 +257,10 @@ Deno.test("trusted proxies are addresses or subnets, and an empty list removes t
   assert.equal(trust(), undefined);
 });
 
-Deno.test("trusted proxies are refused while a manager is older", () => {
-  const cluster = world();
-  cluster.addNode("n2", { Role: "manager", Description: { Levels: { domains: 1 } } });
-  const settings = { TrustedProxies: ["10.0.0.1"] };
-  assert.throws(
-    () => cluster.perform("web.update", { settings }),
-    /manager n2 .* upgrade it first/,
-  );
-});
-
-Deno.test("an older node never opens a restricted domain to everybody", () => {
+Deno.test("the list says to whom each domain is open", () => {
   const cluster = world();
   const domains = "a.org,http-only a.org/admin,http-only,allow=private b.org,http-only";
-  const create = () =>
-    cluster.perform("service.create", { spec: spec("a", { "fleet.domain": domains }) });
-  const Description = { Hostname: "n1", Levels: { domains: 2, kernel: 3 } };
-  cluster.write((tx) => tx.update("node", { ...tx.get("node", "n1")!, Description }));
-  cluster.addNode("old", {
-    Role: "worker",
-    Spec: { Role: "worker" },
-    Description: { Levels: { domains: 2, kernel: 2 } },
-  });
-  const { id } = create();
-  const ServiceID = cluster.store.byName("service", "fleet-proxy")!.ID;
-  const served = (NodeID: string) => {
-    const task = { ServiceID, NodeID, DesiredState: "running", Status: { State: "running" } };
-    const set = new Map<string, Assignment>();
-    addWeb(set, cluster.store, [task as Task]);
-    return [...set.values()].flatMap((item) => item.kind === "web" ? item.web.sites : [])
-      .map(({ serviceId }) => serviceId === id);
-  };
-  assert.deepEqual([served("n1"), served("old")], [[true, true, true], [false, false, true]]);
+  cluster.perform("service.create", { spec: spec("a", { "fleet.domain": domains }) });
   const listed = listDomains(cluster.store, 0).flatMap(openTo);
   assert.deepEqual(listed, ["everybody", "private addresses", "everybody"]);
 });
@@ -317,7 +288,7 @@ Deno.test("labels for Traefik take no port that a plain container has, and the r
 Deno.test("a proxy for labels alone keeps off a node whose plain container has its ports", () => {
   const cluster = world();
   cluster.perform("service.create", { spec: spec("a", TRAEFIK) });
-  cluster.addNode("n2", { Description: { Hostname: "n2", Levels: { domains: 2 } } });
+  cluster.addNode("n2", { Description: { Hostname: "n2" } });
   holdWebPorts(cluster, "n2", "container traefik");
   const { ID } = cluster.store.byName("service", "fleet-proxy")!;
   const statusOn = (node: string) => {
@@ -366,8 +337,6 @@ Deno.test("a warning names the open domain that leads to the pages of a restrict
   ];
   for (const [domains, open] of cases) {
     const cluster = world();
-    const Description = { Hostname: "n1", Levels: { domains: 2, kernel: 3 } };
-    cluster.write((tx) => tx.update("node", { ...tx.get("node", "n1")!, Description }));
     const { warnings } = cluster.perform("service.create", {
       spec: spec("a", { "fleet.domain": domains }),
     });

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { TestCluster } from "@/tests/support/test_cluster.ts";
-import { FLOOR_LEVEL } from "@/src/model/cluster/floor.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { Assignment, WebAssignment } from "@/src/model/calls/session.ts";
 import { listDomains } from "../model/listed_domain.ts";
@@ -21,20 +20,12 @@ const TRAEFIK = {
   TaskTemplate,
 };
 
-function runLevel(cluster: TestCluster, kernel: number): void {
-  cluster.write((tx) => {
-    const Description = { Levels: { kernel, domains: 2 }, Volumes: {} };
-    tx.update("node", { ...tx.get("node", "m")!, Role: "manager", Description });
-  });
-  if (kernel >= 5) migrate(cluster);
-}
-
-function world(level?: number): TestCluster {
+function world(): TestCluster {
   const cluster = new TestCluster();
   cluster.addNode("m");
   const RootCA = { CACert: "", JoinTokens: { Worker: "", Manager: "" } };
   cluster.write((tx) => tx.create("cluster", { ID: "c", Spec: {}, RootCA }));
-  if (level) runLevel(cluster, level);
+  migrate(cluster);
   return cluster;
 }
 
@@ -52,7 +43,7 @@ Deno.test("a name is local by its ending, or without a dot", () => {
 });
 
 Deno.test("a new local name is closed however it is made", () => {
-  const cluster = world(FLOOR_LEVEL);
+  const cluster = world();
   create(cluster, spec("a", "a.lan *.a.lan b.lan/x c.lan,to=a.lan o.lan,allow=everybody a.org"));
   create(cluster, TRAEFIK);
   cluster.perform("dashboard.enable", { domain: "fleet.lan" });
@@ -61,15 +52,8 @@ Deno.test("a new local name is closed however it is made", () => {
   assert.throws(() => create(cluster, spec("b", "x,allow=everybody,allow=local")), /contradicts/);
 });
 
-Deno.test("a local name from before 0.5.0 is closed like all others", () => {
-  const cluster = world(4);
-  create(cluster, spec("a_web", "old.lan"));
-  runLevel(cluster, 5);
-  assert.deepEqual(open(cluster), []);
-});
-
 Deno.test("a warning of a way around a restriction names who can take it", () => {
-  const warned = (domains: string) => create(world(5), spec("a", domains)).warnings.join();
+  const warned = (domains: string) => create(world(), spec("a", domains)).warnings.join();
   assert.equal(warned("a.lan a.org"), "");
   assert.equal(warned("a.lan a.org,allow=private"), "");
   assert.match(warned("a.lan a.org,allow=10.0.0.1"), /but the local networks can/);
@@ -77,7 +61,7 @@ Deno.test("a warning of a way around a restriction names who can take it", () =>
 });
 
 Deno.test("proxies get the addresses and IPv6 homes of live nodes, and no public IPv4 subnet", () => {
-  const cluster = world(5);
+  const cluster = world();
   create(cluster, spec("a", "a.lan,http-only"));
   cluster.settle();
   const reached: string[] = [];
@@ -104,7 +88,7 @@ Deno.test("proxies get the addresses and IPv6 homes of live nodes, and no public
 });
 
 Deno.test("a list of all addresses opens a name as allow=everybody does", () => {
-  const cluster = world(5);
+  const cluster = world();
   const domains = "a.lan,allow=0.0.0.0/0,allow=::/0 a.org";
   assert.deepEqual(create(cluster, spec("a", domains)).warnings, []);
   create(cluster, spec("b", "b.lan,allow=0.0.0.0/0"));
@@ -112,7 +96,7 @@ Deno.test("a list of all addresses opens a name as allow=everybody does", () => 
 });
 
 Deno.test("a node's public address is local also if its traffic takes a tunnel", () => {
-  const cluster = world(5);
+  const cluster = world();
   const Overlay = { Addr: "10.8.0.2", InternetAddrs: ["203.0.113.5", "10.0.0.5", "2001:db8::5"] };
   cluster.addNode("w", { Description: { Overlay } });
   assert.deepEqual(prefixesOf(cluster.store.get("node", "w")), [

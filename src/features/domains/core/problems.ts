@@ -2,19 +2,15 @@ import { listDomains, secureHosts } from "../model/listed_domain.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
 import { fileStep } from "@/src/core/problems/change_step.ts";
 import { authorityOf } from "../model/certificate.ts";
-import { nodeLevel } from "@/src/model/levels.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import { isClosed } from "@/src/model/services/service.ts";
 import { isStopped } from "@/src/model/services/stopped.ts";
 import { proxyOf } from "@/src/model/domains/web_ports.ts";
 import { poorHealth } from "@/src/model/tasks/task_health.ts";
 import { isUp } from "@/src/model/tasks/task_restarts.ts";
-import { nodeName } from "@/src/model/nodes/node.ts";
 import { clusterOf, type View } from "@/src/model/view.ts";
 import { action, type Check, fine, type Problem, START_MS } from "@/src/model/problem.ts";
 import type { NextStep } from "@/src/model/app_verdict.ts";
-import { ALLOW_LEVEL } from "@/src/model/domains/domain.ts";
-import { accessOf } from "../model/local_names.ts";
 import { domainsByService } from "../model/served_domains.ts";
 import { receiverProblems } from "./receiver_problems.ts";
 import { openPortProblems } from "@/src/model/domains/open_ports.ts";
@@ -37,7 +33,6 @@ export function* problems(view: View, nowMs: number): Iterable<Check> {
     };
   }
   yield* unsentEmail(view);
-  yield* olderProxies(view);
   yield* receiverProblems(view);
   for (const { service, domains } of domainsByService(view)) {
     yield* openPortProblems(service.Spec, domains);
@@ -150,34 +145,4 @@ function* unsentEmail(view: View): Iterable<Problem> {
     WayOut: "fleet tries again; correct a wrong address with fleet domain set --email",
     Page: "#/domains",
   };
-}
-
-/** The proxy of an older node keeps serving, but without the newer settings. */
-function* olderProxies(view: View): Iterable<Problem> {
-  const { ServiceID = "", TrustedProxies } = clusterOf(view)?.Web ?? {};
-  const domains = [...view.all("service")].flatMap(({ Domains = [] }) => Domains);
-  const ignored = [
-    TrustedProxies && "trusted proxies",
-    domains.some(({ Sticky }) => Sticky) && "sticky sessions",
-  ].filter(Boolean);
-  const isRestricted = domains.some(accessOf);
-  for (const { NodeID = "", Status } of view.tasksOfService(ServiceID)) {
-    const node = view.get("node", NodeID);
-    if (!node || Status.State !== "running") continue;
-    const lacks = [
-      ignored.length > 0 && nodeLevel(node, "domains") < 2 && `ignores ${ignored.join(" and ")}`,
-      isRestricted && nodeLevel(node, "kernel") < ALLOW_LEVEL &&
-      "does not serve domains that allow only some addresses",
-    ].filter(Boolean);
-    if (lacks.length === 0) continue;
-    yield {
-      Kind: "domain-old-proxy",
-      Severity: "warning",
-      Subject: nodeName(node),
-      Title: "A machine's proxy ignores settings",
-      Sentence: `its version of fleet ${lacks.join(", and ")}`,
-      WayOut: "fleet upgrade --all",
-      Page: `#/node/${NodeID}`,
-    };
-  }
 }

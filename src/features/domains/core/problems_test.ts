@@ -1,7 +1,5 @@
 import assert from "node:assert/strict";
 import { ago, checked, service, task } from "@/tests/support/problem_state.ts";
-import { TestCluster } from "@/tests/support/test_cluster.ts";
-import { problems } from "./problems.ts";
 
 Deno.test("the command for a wildcard domain can be pasted into a shell", () => {
   const certificate = [{ ID: "c", Spec: { Name: "*.example.com" }, Problem: "no certificate" }];
@@ -36,29 +34,4 @@ Deno.test("a domain that waits for a task or a certificate is a notice, like the
   assert.deepEqual(found(true, old()), ["notice domain-port"]);
   web = { SeenPorts: { Closed: [80], Listening: ["127.0.0.1:80"] } };
   assert.deepEqual(found(true, task("running")), ["warning domain-port"]);
-});
-
-Deno.test("an older node whose proxy ignores a setting is named", () => {
-  const cluster = new TestCluster();
-  cluster.addNode("n1", { Description: { Hostname: "n1", Levels: { domains: 1 } } });
-  const RootCA = { CACert: "", JoinTokens: { Worker: "", Manager: "" } };
-  cluster.write((tx) => {
-    tx.create("cluster", {
-      ID: "c",
-      Spec: {},
-      RootCA,
-      Web: { ServiceID: "p", TrustedProxies: ["::1"] },
-    });
-    tx.create("task", {
-      ID: "t",
-      Spec: {},
-      ServiceID: "p",
-      NodeID: "n1",
-      Status: { State: "running" },
-      DesiredState: "running",
-    });
-  });
-  assert.deepEqual([...problems(cluster.store, 0)].map(({ Sentence }) => Sentence), [
-    "its version of fleet ignores trusted proxies",
-  ]);
 });

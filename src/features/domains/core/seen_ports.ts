@@ -1,5 +1,4 @@
 import type { ControlContext } from "@/src/core/control/context.ts";
-import { checkManagersKnow } from "@/src/core/control/manager_versions.ts";
 import { withCheckedDomains } from "@/src/model/access/checked_labels.ts";
 import {
   DEFAULT_PORT,
@@ -79,7 +78,6 @@ export function recordPorts(
   { tx }: ControlContext,
   { id, tasks }: { readonly id: string; readonly tasks: readonly SeenTask[] },
 ): null {
-  checkManagersKnow(tx, "domains", "the ports of tasks", 2);
   const service = tx.get("service", id);
   const next = service?.Domains && withSeenPorts(service, tasks);
   if (next) tx.update("service", next);

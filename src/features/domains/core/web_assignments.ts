@@ -5,10 +5,8 @@ import { type Applied, clusterOf, type View } from "@/src/model/view.ts";
 import { wildcardFor } from "../model/listed_domain.ts";
 import { authorityOf } from "../model/certificate.ts";
 import { servable } from "../model/servable_domains.ts";
-import { DATA_LEVEL } from "@/src/model/data/volume.ts";
 import { DASHBOARD_APP, DASHBOARD_ID, dashboardOf } from "@/src/model/cluster/dashboard.ts";
-import { ALLOW_LEVEL, type Domain, MAX_ALLOWED } from "@/src/model/domains/domain.ts";
-import { nodeLevel } from "@/src/model/levels.ts";
+import { type Domain, MAX_ALLOWED } from "@/src/model/domains/domain.ts";
 import { subnetOf } from "@/src/model/networks/network.ts";
 import { isClosed } from "@/src/model/services/service.ts";
 import { isSameJson } from "@/src/base/same_json.ts";
@@ -58,7 +56,6 @@ export function addWeb(
     cache.set(view, known);
   }
   const node = view.get("node", ownTasks[0]?.NodeID ?? "");
-  const level = node?.Description?.Volumes?.Level ?? 0;
   // A worker that served the dashboard could read the passwords of administrators.
   const hasDashboard = node?.Role === "manager" && dashboardOf(view)?.Domain !== undefined;
   const publicNode = node && isPublicNode(node) ? node : undefined;
@@ -66,10 +63,7 @@ export function addWeb(
   const assignments = known.assignments.get(key) ??
     webAssignments(view, proxy, { hasDashboard, publicNode });
   known.assignments.set(key, assignments);
-  for (const item of assignments) {
-    const safe = node && nodeLevel(node, "kernel") >= ALLOW_LEVEL ? item : withoutRestricted(item);
-    set.set(`${item.kind}/${item.id}`, level < DATA_LEVEL ? forOlderNode(safe) : safe);
-  }
+  for (const item of assignments) set.set(`${item.kind}/${item.id}`, item);
 }
 
 /** The sites and settings that the node's proxy should have. Undefined if it should have no proxy. */
@@ -156,26 +150,6 @@ function webAssignments(view: View, proxy: string, audience: Audience): Assignme
  */
 const hasCertificate = (view: View, host: string): boolean =>
   (view.byName("certificate", host) ?? wildcardFor(view, host))?.Chain !== undefined;
-
-/** An older node names a section after each site, and has a section `nothing` of its own. */
-function forOlderNode(item: Assignment): Assignment {
-  const clashes = ({ Host, Path }: WebSite) => Host === "nothing" && Path === undefined;
-  if (item.kind !== "web" || !item.web.sites.some(clashes)) return item;
-  return { ...item, web: { ...item.web, sites: item.web.sites.filter((site) => !clashes(site)) } };
-}
-
-/**
- * An older node would serve a restricted site to everybody. So it gets no tasks for the service on
- * that host. The sites stay, or their requests would reach a shorter path or a wildcard.
- */
-function withoutRestricted(item: Assignment): Assignment {
-  if (item.kind !== "web" || !item.web.mesh) return item;
-  const keyOf = ({ serviceId, Host }: WebSite) => `${serviceId} ${Host}`;
-  const closed = new Set(item.web.sites.filter(({ Allow }) => Allow).map(keyOf));
-  const sites = item.web.sites
-    .map((site) => closed.has(keyOf(site)) ? { ...site, serviceId: "none" } : site);
-  return { ...item, web: { ...item.web, sites } };
-}
 
 /** A name below a wildcard never waits for its certificate, or the wildcard would serve its pages. */
 function isReady(view: View, { Host, Plain }: Domain): boolean {

@@ -1,6 +1,5 @@
 import { FleetError, messageOf } from "@/src/base/errors.ts";
 import { printableSentence } from "@/src/base/printable.ts";
-import { managerBelowFloor } from "@/src/model/cluster/floor.ts";
 import { minuteText, timeMs, timeText } from "@/src/model/meta.ts";
 import { clusterOf } from "@/src/model/view.ts";
 import { retryDelayMs } from "../core/certificate_plan.ts";
@@ -112,9 +111,7 @@ export class AuthorityAccount {
       const retryMs = clock.now() +
         Math.max(retryDelayMs({ Failures: failures }), retryMsOf(error));
       this.#unsent = { url: account.URL, email: Email, failures: failures + 1, retryMs };
-      if (!managerBelowFloor(store)) {
-        await perform("web.keep", { account: { ...account, Problem: shownReason(error, Email) } });
-      }
+      await perform("web.keep", { account: { ...account, Problem: shownReason(error, Email) } });
       return retryMs;
     }
     const { Problem: _, ...accepted } = account;

@@ -1,7 +1,7 @@
 import { sleep } from "@/src/base/clock.ts";
 import { messageOf } from "@/src/base/errors.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
-import { managerBelow, nodeLevel } from "@/src/model/levels.ts";
+import { hasOtherVersion } from "@/src/model/upgrade/gate.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import { clusterOf } from "@/src/model/view.ts";
@@ -63,7 +63,7 @@ export class PortWatch {
     const { store } = this.#options;
     const before = this.#looks;
     this.#looks = new Map();
-    if (!clusterOf(store)?.Web?.ServiceID || managerBelow(store, "domains", 2)) return [];
+    if (!clusterOf(store)?.Web?.ServiceID) return [];
     for (const { ID: id, Domains, Version } of store.all("service")) {
       if (!Domains?.some(({ To }) => To === undefined)) continue;
       const tasks = this.#sample(id);
@@ -80,7 +80,7 @@ export class PortWatch {
     return [...store.tasksOfService(id)].filter((task) => {
       const node = store.get("node", task.NodeID ?? "");
       return isUp(task.Status) && task.DesiredState === "running" &&
-        node?.Status.State === "ready" && nodeLevel(node, "domains") >= 2;
+        node?.Status.State === "ready" && !hasOtherVersion(node);
     }).sort((a, b) => startMs(b) - startMs(a)).filter((_, i, all) =>
       i === 0 || i === all.length - 1
     );

@@ -6,8 +6,8 @@ import { isLogin } from "@/src/model/domains/domain_logins.ts";
 const validLogins = perObject((logins: readonly string[]) => logins.filter(isLogin));
 
 /**
- * Finds the hosts of one service that the proxy cannot serve, with the reasons. Older managers
- * store such domains. A bad path takes its whole host with it, because its requests would otherwise
+ * Finds the hosts of one service that the proxy cannot serve, with the reasons. Stored services
+ * can have them. A bad path takes its whole host with it, because its requests would otherwise
  * reach a shorter path, which may ask for another login.
  */
 export function hostProblems(domains: readonly Domain[]): ReadonlyMap<string, string> {

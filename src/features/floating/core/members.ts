@@ -33,7 +33,7 @@ export function chooseMembers(
     return (isOut ? 3 : 1) + Number(!member);
   };
   return [...view.all("node")].filter((node) =>
-    (Nodes?.includes(node.ID) ?? true) && node.Description?.Levels?.["floating"] &&
+    (Nodes?.includes(node.ID) ?? true) && node.Description &&
     // A node whose overlay networks fail reports no subnets.
     (node.Description.Overlay?.Subnets ? isOnLan(node, ID) : memberOf(node))
   ).sort((a, b) => rank(a) - rank(b) || compareText(a.ID, b.ID)).slice(0, MAX_MEMBERS)

@@ -1,7 +1,6 @@
 import { isMachineIPv4 } from "@/src/base/cidr.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import type { Handlers } from "@/src/core/control/feature.ts";
-import { checkManagersKnow } from "@/src/core/control/manager_versions.ts";
 import { type Node, nodeName } from "@/src/model/nodes/node.ts";
 import type { View } from "@/src/model/view.ts";
 import { MAX_ADDRESSES, type Member, type Sight } from "../model/floating.ts";
@@ -38,7 +37,6 @@ export function checkWanted(view: View, { name, nodes }: Wanted): Node[] {
       } cannot float: give a free IPv4 address of the nodes' LAN, such as 192.168.1.250`,
     );
   }
-  checkManagersKnow(view, "floating", "floating addresses", 2);
   const known = view.get("floating", name);
   if (!known && view.count("floating") >= MAX_ADDRESSES) {
     throw invalid(`a cluster has at most ${MAX_ADDRESSES} floating addresses: remove one first`);
@@ -59,9 +57,7 @@ export function checkWanted(view: View, { name, nodes }: Wanted): Node[] {
   });
   if (members.length > 0) return members;
   throw invalid(
-    all.some((node) => isOnLan(node, name))
-      ? `the nodes on the LAN of ${name} do not know floating addresses: upgrade them first (fleet upgrade --all)`
-      : `no node is on a LAN where a machine can have ${name}: choose a free address in the nodes' subnet, or in a cloud ${IN_A_CLOUD}`,
+    `no node is on a LAN where a machine can have ${name}: choose a free address in the nodes' subnet, or in a cloud ${IN_A_CLOUD}`,
   );
 }
 

@@ -12,11 +12,10 @@ import { addFloating, floatingReach } from "./members.ts";
 
 const name = "192.168.1.250";
 
-function cluster(count: number, Levels: Record<string, number> = { floating: 2 }) {
+function cluster(count: number) {
   const context = controlContext();
   for (let i = 1; i <= count; i++) {
     const Description = {
-      Levels,
       Overlay: { Addr: `192.168.1.${i}`, Subnets: ["192.168.1.0/24"] },
     };
     context.tx.create("node", {
@@ -43,7 +42,6 @@ Deno.test("an address that cannot float is refused with the reason", () => {
     assert.throws(() => add(text), /no node is on a LAN/);
   }
   assert.throws(() => add("192.168.1.2"), /address of node n2/);
-  assert.throws(() => cluster(2, {}).add(name), /upgrade them first/);
   const inCloud = [{ node: "n1", Cloud: cloudIn("Amazon EC2\n,t3.micro\n")! }];
   assert.throws(() => checkSights(name, inCloud, false), /n1 runs at Amazon EC2/);
   checkSights(name, inCloud, true);

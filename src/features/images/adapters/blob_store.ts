@@ -233,7 +233,7 @@ export class BlobStore {
         const { size, mtime, nlink } = await Deno.stat(path);
         if ((mtime?.getTime() ?? 0) > oldMs) continue;
         await Deno.remove(path);
-        // Removing a file frees no space if an earlier version linked it with the engine's store.
+        // Removing a file frees no space if it has another link, as in the engine's store.
         if (nlink === 1) freed += size;
       } catch {
         // Ignore the error. Either the file is already gone, or the next sweep tries again.

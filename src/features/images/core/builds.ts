@@ -1,7 +1,5 @@
 /** All projects with the same `image:` store their builds under one tag. This keeps them apart. */
 import type { ControlContext } from "@/src/core/control/context.ts";
-import { managerBelow } from "@/src/model/levels.ts";
-import type { View } from "@/src/model/view.ts";
 
 /** Of the projects of one image, and of the tags of each. The oldest make room. */
 const MAX_BUILDS = 100;
@@ -12,8 +10,6 @@ export interface BuildNote {
   readonly tag: string;
   readonly digest: string;
 }
-
-export const managersKnowBuilds = (view: View): boolean => !managerBelow(view, "images", 5);
 
 export function recordBuild({ tx }: ControlContext, { stack, name, tag, digest }: BuildNote): null {
   for (const image of [...tx.all("image")].filter(({ Name }) => Name === name)) {

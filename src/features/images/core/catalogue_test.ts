@@ -1,5 +1,4 @@
 import { deepStrictEqual, strictEqual, throws } from "node:assert/strict";
-import { FLOOR_LEVEL } from "@/src/model/cluster/floor.ts";
 import { mayStandIn } from "../model/stand_in.ts";
 import { CONTROL_NOW, controlContext } from "@/tests/support/control_context.ts";
 import type { PushedImage } from "../model/image.ts";
@@ -28,7 +27,6 @@ function world() {
       Description: {
         Hostname: ID,
         Images: {},
-        Levels: { kernel: FLOOR_LEVEL, images: FLOOR_LEVEL },
       },
       ...more,
     } as Node);
@@ -87,12 +85,6 @@ Deno.test("a malformed report about an image is refused", () => {
   for (const more of [{ Name: "a b" }, { Tag: "a/b" }, { Manifests: ["x"] }]) {
     throws(() => push("a", more, "w1"), /malformed image/);
   }
-});
-
-Deno.test("managers of an older version are upgraded before images are stored", () => {
-  const { node, push } = world();
-  node("m2", { Role: "manager", Description: { Hostname: "m2" } });
-  throws(() => push("a"), /manager m2 has a version of fleet that is too old for new images/);
 });
 
 Deno.test("a worker gets only images of its own tasks, whatever images it claims to store", () => {

@@ -1,5 +1,4 @@
 import { FleetError } from "@/src/base/errors.ts";
-import { checkFloor } from "@/src/model/cluster/floor.ts";
 import type { Image, PushedImage } from "../model/image.ts";
 import { isRescueTag, rescuedImage } from "../model/rescued_image.ts";
 import { type Node, nodeName } from "@/src/model/nodes/node.ts";
@@ -31,13 +30,12 @@ const TAG = /^[\w][\w.-]{0,127}$/;
  * overwrite a tag whose current image was pushed on another node, because services that use the tag
  * would then run the worker's image after their next update.
  * @throws FleetError invalid; forbidden if a worker tries to overwrite such a tag; conflict when a
- * limit is reached; unavailable while a manager is too old to support images
+ * limit is reached
  */
 export function putImage(
   { tx, newId }: ControlContext,
   { image, nodeId }: ControlArgs<"image.put">,
 ): { id: string } {
-  checkFloor(tx, "new images");
   checkImage(image);
   const { Tag: tag, ...stored } = image;
   const node = find(tx, "node", nodeId);

@@ -5,17 +5,13 @@ import { clusterImage, storedAs } from "@/src/model/images/cluster_image.ts";
 /**
  * Finds the images from external registries that services run or can roll back to, but that no
  * running node stores. Maps each image to the pull credentials of its service. Images without a
- * digest are ignored. The result is empty while the cluster cannot keep copies, that is, while only
- * one node is running or a manager is too old to support images. With `withIndexes`, the result
- * also has the stored multi-platform images, which may lack parts.
+ * digest are ignored. The result is empty while only one node is running. With `withIndexes`, the
+ * result also has the stored multi-platform images, which may lack parts.
  */
 export function missingImages(view: View, withIndexes = false): Map<string, string | undefined> {
   const missing = new Map<string, string | undefined>();
   const nodes = [...view.all("node")];
   if (nodes.filter(({ Status }) => Status.State === "ready").length < 2) return missing;
-  if (nodes.some(({ Role, Description }) => Role === "manager" && !Description?.Images)) {
-    return missing;
-  }
   const stored = new Set<string>();
   for (const image of view.all("image")) {
     if (withIndexes && image.Manifests.length > 0) continue;

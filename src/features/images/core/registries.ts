@@ -1,5 +1,4 @@
 import { FleetError } from "@/src/base/errors.ts";
-import { checkFloor } from "@/src/model/cluster/floor.ts";
 import { timeText } from "@/src/model/meta.ts";
 import { isHelperName, registryNamed } from "../model/logins.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";
@@ -11,13 +10,12 @@ const HOST = /^[a-z0-9.-]+(:\d{1,5})?$/;
 
 /**
  * Stores the cluster's login for a registry, replacing any previous login.
- * @throws FleetError invalid, conflict, unavailable
+ * @throws FleetError invalid, conflict
  */
 export function logIn(
   { tx, nowMs }: ControlContext,
   { login }: ControlArgs<"registry.login">,
 ): null {
-  checkFloor(tx, "logins to registries");
   const Server = registryNamed(login.Server);
   if (!HOST.test(Server)) {
     throw new FleetError("invalid", `"${login.Server}" is not a registry: write HOST or HOST:PORT`);

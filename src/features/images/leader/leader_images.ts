@@ -154,7 +154,7 @@ export class LeaderImages {
         return [...store.all("image")].filter(({ Nodes }) => Nodes.includes(nodeId))
           .flatMap(({ Digest, Blobs }) => [Digest, ...Blobs.map((blob) => blob.Digest)]);
       case "needed":
-        return neededImages(store, nodeId);
+        return neededImages(store);
       case "login":
         return await this.#login(nodeId, call.name ?? "");
       case "share":

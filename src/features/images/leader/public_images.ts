@@ -107,8 +107,7 @@ export class PublicImages {
   }
 
   /**
-   * Whether a stored index lacks the platform of a node that joined later, or the attestations that
-   * older versions left out.
+   * Whether a stored index lacks the platform of a node that joined later, or its attestations.
    */
   async #lacksParts({ Name, Digest, Size, Manifests }: Image): Promise<boolean> {
     const { store, files, read = (digest) => files.read(digest) } = this.#options;

@@ -36,7 +36,7 @@ export const Image = obj({
    * another image.
    */
   PushedOn: opt(str),
-  /** Only for services with `image:`, whose name other projects can have too. Since 0.5.0. */
+  /** Only for services with `image:`, whose name other projects can have too. */
   Builds: opt(list(Build)),
   /** The images of specs that this copy replaces (`rescued_image.ts`). Only the leader sets it. */
   Rescues: opt(list(str)),

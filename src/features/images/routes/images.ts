@@ -12,7 +12,6 @@ import { IMAGE_CALLS } from "../model/image_calls.ts";
 import { checkStackName } from "@/src/core/stack/naming.ts";
 import { clusterImage } from "@/src/model/images/cluster_image.ts";
 import { obj, str } from "@/src/model/json.ts";
-import { managersKnowBuilds } from "../core/builds.ts";
 import { withoutDigest } from "@/src/model/images/image_digest.ts";
 
 /**
@@ -56,12 +55,10 @@ export const imageRoutes: readonly Route[] = [
     body: [obj({ Stack: str, Image: str }), "build"],
     async serve(c, { unaudited, body: { Stack: stack, Image } }) {
       checkStackName(stack);
-      const { value: [{ image }, isKnown] } = await unaudited.read((view) =>
-        [lookUpImage(view, Image), managersKnowBuilds(view)] as const
-      );
+      const { value: { image } } = await unaudited.read((view) => lookUpImage(view, Image));
       const tag = clusterImage(withoutDigest(Image))?.reference ?? "latest";
       const note = { stack, name: image.Name, tag, digest: image.Digest };
-      if (isKnown) await unaudited.call("image.built", note, c.req.raw.signal);
+      await unaudited.call("image.built", note, c.req.raw.signal);
       return c.body(null, 204);
     },
   }),

@@ -36,7 +36,7 @@ export interface Findings {
 
 const familyOf = (kind: string) => FAMILIES.find((kinds) => kinds.includes(kind));
 
-/** Channels store the keys of open causes, so a path keeps the prefix that 0.5.0 has given it. */
+/** Channels store the keys of open causes, so the prefix of a path must not change. */
 function keyOf(problem: Problem): string {
   const { Kind, Subject } = problem;
   const subject = Subject.startsWith("/") ? `folder ${Subject}` : Subject;

@@ -1,6 +1,5 @@
 import { FleetError } from "@/src/base/errors.ts";
 import type { Handlers } from "@/src/core/control/feature.ts";
-import { checkFloor } from "@/src/model/cluster/floor.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Channel, ChannelSpec } from "../channel.model.ts";
 import { checkSpec } from "./check_spec.ts";
@@ -18,9 +17,6 @@ declare module "@/src/core/control/methods.ts" {
   interface ControlMethods extends Methods {}
 }
 
-/** @throws FleetError unavailable */
-export const checkManagersNotify = (view: View): void => checkFloor(view, "new channels");
-
 /** @throws FleetError not-found */
 export function findChannel(view: View, nameOrId: string): Channel {
   const found = view.get("channel", nameOrId) ?? view.byName("channel", nameOrId);
@@ -30,7 +26,6 @@ export function findChannel(view: View, nameOrId: string): Channel {
 
 export const methods: Handlers<keyof Methods> = {
   "channel.create"({ tx, newId, randomBytes }, { spec }) {
-    checkManagersNotify(tx);
     checkSpec(spec);
     if (tx.byName("channel", spec.Name)) {
       throw new FleetError("conflict", `channel ${spec.Name} exists: choose another name`);

@@ -1,7 +1,6 @@
 /** Puts the features' notices into a channel's outbox, at most once a day. */
 import { printableSentence } from "@/src/base/printable.ts";
 import type { WatchedFeature } from "@/src/core/problems/list.ts";
-import { managerBelowFloor } from "@/src/model/cluster/floor.ts";
 import { timeMs, timeText } from "@/src/model/meta.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Channel, News } from "../channel.model.ts";
@@ -19,7 +18,7 @@ export function withNotices(view: View, channel: Channel, nowMs: number): Channe
   if (Spec.Kind === "ping" || Outbox.length > 0 || Math.abs(nowMs - sinceMs) < EVERY_MS) return;
   const features: readonly WatchedFeature[] = view.features;
   const notices = features.flatMap((one) => one.notice?.(view, sinceMs, nowMs) ?? []);
-  if (notices.length === 0 || managerBelowFloor(view)) return undefined;
+  if (notices.length === 0) return undefined;
   const At = timeText(nowMs);
   const news = notices.map(({ Lines, ...notice }, i): News => ({
     ...{ ...notice, ID: `${ID}-${Version.Index}-${i}`, At, Key: notice.Kind },

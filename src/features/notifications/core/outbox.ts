@@ -29,11 +29,6 @@ export function beginningOf({ isOutage: _, logOf: __, Apps: ___, ...cause }: Des
   return { ...cause, Type: "problem" };
 }
 
-/** The cause without the fields that a manager of 0.6.0 would drop. */
-export const forOlderManagers = (
-  { Headline: _, Next: __, Apps: ___, ...cause }: Described,
-): Described => cause;
-
 const causeOf = ({ Key, Kind, Severity, Subject, Title }: Cause): Cause => (
   { Key, Kind, Severity, Subject, Title }
 );
