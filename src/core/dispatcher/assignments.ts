@@ -30,9 +30,11 @@ export interface DispatcherFeature extends StoredFeature {
 export const assigning = (features: readonly DispatcherFeature[]): DispatcherFeature[] =>
   features.filter(({ assign, reach }) => assign ?? reach);
 
-/** The tables from which features compute assignments. */
-export const assignedTables = (view: View): TableName[] =>
-  assigning(view.features).flatMap(({ tables }) => tablesIn(tables));
+/** The tables from which the kernel and the features compute assignments. */
+export const assignedTables = (view: View): TableName[] => [
+  ...["cluster", "network", "service", "task", "node", "protection"] as const,
+  ...assigning(view.features).flatMap(({ tables }) => tablesIn(tables)),
+];
 
 /** The assignments of one node: its tasks, and what they need, such as secrets and networks. */
 export function assignmentsOf(view: View, nodeId: string): Map<string, Assignment> {

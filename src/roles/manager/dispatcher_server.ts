@@ -137,7 +137,7 @@ export class DispatcherServer implements LeaderWork {
     group.go("session deadlines", (signal) => this.#watchDeadlines(signal));
     const unsubscribe = this.#options.store.onApply(
       (changes) => this.#onApply(changes),
-      ["cluster", "network", "service", "task", "node", ...assignedTables(this.#options.store)],
+      assignedTables(this.#options.store),
     );
     group.signal.addEventListener("abort", () => {
       unsubscribe();

@@ -5,14 +5,14 @@
 import { get as getPlain, type IncomingMessage } from "node:http";
 import { get as getSecure } from "node:https";
 import { pause } from "@/src/base/abortable.ts";
-import { runPool } from "@/src/base/worker_pool.ts";
 import type { Answer, Visit } from "./stranger.ts";
 
 const VISIT_MS = 2_000;
 const ROUND_MS = 250;
 const MAX_WATCH_MS = 15 * 60_000;
 const CONNECT_MS = 5_000;
-const MAX_CONNECTING = 500;
+const BATCH_PORTS = 255;
+const LAST_PORT = 65_535;
 
 /** A visit without an answer has the status 0. */
 function ask(visit: Visit): Promise<Answer> {
@@ -56,18 +56,25 @@ async function watch(visits: readonly Visit[]): Promise<Answer[]> {
   return [...pages].map((page) => JSON.parse(page));
 }
 
-/** The TCP ports of an address that accept a connection. */
+async function isOpen(hostname: string, port: number): Promise<boolean> {
+  const signal = AbortSignal.timeout(CONNECT_MS);
+  const connection = await Deno.connect({ hostname, port, signal }).catch(() => undefined);
+  connection?.close();
+  return connection !== undefined;
+}
+
+/**
+ * The TCP ports of an address that accept a connection. A pool would miss some: while refusals
+ * follow each other without a pause, Deno completes only about 128 of its pending connections.
+ */
 async function scan(hostname: string): Promise<number[]> {
   const open: number[] = [];
-  const ports = Array.from({ length: 65_535 }, (_, index) => index + 1);
-  await runPool(ports, { limit: MAX_CONNECTING }, async (port) => {
-    const signal = AbortSignal.timeout(CONNECT_MS);
-    const connection = await Deno.connect({ hostname, port, signal }).catch(() => undefined);
-    if (!connection) return;
-    connection.close();
-    open.push(port);
-  });
-  return open.sort((a, b) => a - b);
+  for (let first = 1; first <= LAST_PORT; first += BATCH_PORTS) {
+    const ports = Array.from({ length: BATCH_PORTS }, (_, index) => first + index);
+    const answers = await Promise.all(ports.map((port) => isOpen(hostname, port)));
+    open.push(...ports.filter((_, index) => answers[index]));
+  }
+  return open;
 }
 
 const MODES = { watch, scan, visit: (visits: readonly Visit[]) => Promise.all(visits.map(ask)) };
