@@ -89,7 +89,7 @@ Deno.test("users: a change of the account or the password ends its sessions", ()
   open();
   setPassword(context, { id, password: "new", keep: own });
   deepEqual(user().Sessions.map(({ ID }) => ID), [own]);
-  updateUser(context, { id, spec: { Name: "other", Role: "administrator" } });
+  updateUser(context, { id, change: { Role: "administrator" } });
   deepEqual([user().Spec.Name, user().Spec.Role, user().Sessions.length], [
     "ann",
     "administrator",

@@ -48,12 +48,6 @@ Deno.test("the dashboard shares neither its port nor its name with a service", (
   assert.deepEqual(dashboardOf(cluster.store), { Port: 8443 });
 });
 
-Deno.test("the dashboard is refused while a manager would drop the setting", () => {
-  const { cluster, enable } = world();
-  cluster.addNode("old", { Role: "manager" });
-  assert.throws(() => enable(), /manager old .* upgrade it first/);
-});
-
 Deno.test("a worker gets neither the dashboard's domain nor its key", () => {
   const { cluster, enable } = world();
   enable({ domain: "fleet.lan" });

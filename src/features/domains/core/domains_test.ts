@@ -6,6 +6,8 @@ import type { Assignment } from "@/src/model/calls/session.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import { addWeb } from "./web_assignments.ts";
 import { openTo } from "../model/open_to.ts";
+import { FORMAT } from "@/src/model/upgrade/format.ts";
+import { levelsFor } from "@/src/model/upgrade/levels.ts";
 
 const TASK = { ContainerSpec: { Image: "app:1" } };
 const spec = (Name: string, Labels: Record<string, string>, more = {}) => ({
@@ -21,7 +23,7 @@ const published = (port: number, Protocol: "tcp" | "udp" = "tcp") => ({
 
 function world(): TestCluster {
   const cluster = new TestCluster();
-  cluster.addNode("n1", { Description: { Hostname: "n1" } });
+  cluster.addNode("n1", { Description: { Hostname: "n1", Levels: levelsFor(FORMAT) } });
   const JoinTokens = { Worker: "", Manager: "" };
   cluster.write((tx) =>
     tx.create("cluster", { ID: "c", Spec: {}, RootCA: { CACert: "", JoinTokens } })
@@ -288,7 +290,7 @@ Deno.test("labels for Traefik take no port that a plain container has, and the r
 Deno.test("a proxy for labels alone keeps off a node whose plain container has its ports", () => {
   const cluster = world();
   cluster.perform("service.create", { spec: spec("a", TRAEFIK) });
-  cluster.addNode("n2", { Description: { Hostname: "n2" } });
+  cluster.addNode("n2", { Description: { Hostname: "n2", Levels: levelsFor(FORMAT) } });
   holdWebPorts(cluster, "n2", "container traefik");
   const { ID } = cluster.store.byName("service", "fleet-proxy")!;
   const statusOn = (node: string) => {

@@ -285,11 +285,6 @@ Deno.test("a built image is not pruned while a version of a stack needs it", () 
   });
   isNeeded();
   tx.remove("version", "shop.1");
-  // A version of 0.2.0 is a config until its migration.
-  const Labels = { "io.fleet.stack-parts": `image shop_web ${Image}` };
-  tx.create("config", { ID: "v1", Spec: { Name: "v1", Labels } });
-  isNeeded();
-  tx.remove("config", "v1");
   deepStrictEqual(unneededImages(tx, false, Infinity).map(({ ID }) => ID), [id]);
 });
 
