@@ -6,6 +6,7 @@ import { NodeVolumes } from "@/src/features/volumes/node_volumes/node_volumes.ad
 import { OneContainer, withBackups } from "../support/backup_node.ts";
 import { withFolder } from "../support/changing_trees.ts";
 import { printTable, timed } from "./figures.ts";
+import { PatchPair } from "@/tests/support/patch_pair.ts";
 
 const FILES = Number(Deno.env.get("FILES") ?? 150_000);
 /** Names some of the rows, such as `backup,move`. */
@@ -70,13 +71,7 @@ export function run(): Promise<void> {
       };
       const [to, mirrors] = [`${cwd}/target`, new Mirrors()];
       const target = new NodeVolumes(new OneContainer(to), to, silentLogger);
-      const send = async (store: "copies" | "incoming", quiet: "use" | "freeze" | "unused") => {
-        const ticket = await volumes.offerAll(names, quiet, signal);
-        const last = quiet === "use" ? undefined : { at: new Date().toISOString(), from: "a" };
-        const parts = names.map((name) => ({ name, continues: true }));
-        const request = { parts, store, address: "127.0.0.1", ticket, first: !last, last };
-        await target.received.fetcher.fetchAll(request, () => {}, signal);
-      };
+      const pair = new PatchPair({ source: "", target: to, nodes: { source: volumes, target } });
       const mirror = async (isLive: boolean) => {
         await mirrors.pass(others.map((from, i) => ({ from, to: `${to}/${i}` })), {
           isLive,
@@ -91,8 +86,8 @@ export function run(): Promise<void> {
           ),
         checkpoint: () =>
           mirror(true).then(() => mirror(true)).then(() => stopped(() => mirror(false))),
-        copy: () => send("copies", "use").then(() => () => send("copies", "freeze")),
-        move: () => send("incoming", "use").then(() => stopped(() => send("incoming", "unused"))),
+        copy: () => Promise.resolve(() => pair.copy(names)),
+        move: () => pair.patch(names, "use").then(() => stopped(() => pair.patch(names, "unused"))),
       };
       const seconds = (ms: number) => `${(ms / 1000).toFixed(1)} s`;
       const rows = [[`${FILES} files`, "pause", "whole first run", "pause without the watch"]];
@@ -114,7 +109,7 @@ export function run(): Promise<void> {
         ]);
         await sh("umount disk/library/empty");
       }
-      await volumes.close();
+      await pair[Symbol.asyncDispose]();
       printTable(rows);
     })
   );

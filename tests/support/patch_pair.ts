@@ -10,11 +10,14 @@ import { PatchSender } from "@/src/features/volumes/patch/adapters/agent/patch_s
 import { partnerOf } from "@/src/features/volumes/patch/adapters/frames.ts";
 import { serveJob } from "@/src/features/volumes/patch/adapters/serve_job.ts";
 import { duplexOf } from "@/src/features/volumes/patch/adapters/stream_duplex.ts";
+import type { FetchAll } from "@/src/features/volumes/receive/adapters/receive_requests.ts";
 
 export interface PairOptions {
   /** The folders of the two engines. */
   readonly source: string;
   readonly target: string;
+  /** By default, the nodes have engines without volumes and containers. */
+  readonly nodes?: { readonly source: NodeVolumes; readonly target: NodeVolumes };
   /** By default the helpers run in this process. */
   readonly start?: StartHelper;
   readonly spoolBytes?: number;
@@ -41,9 +44,9 @@ export class PatchPair {
   #hooks: Hooks = {};
   #isFrozen = false;
 
-  constructor({ source, target, start, spoolBytes }: PairOptions) {
-    this.source = nodeAt(source);
-    this.target = nodeAt(target);
+  constructor({ source, target, nodes, start, spoolBytes }: PairOptions) {
+    this.source = nodes?.source ?? nodeAt(source);
+    this.target = nodes?.target ?? nodeAt(target);
     this.own = `${target}/fleet-volumes`;
     this.#start = start;
     this.#sender = new PatchSender(start ?? (() => this.#startHere(true)), spoolBytes);
@@ -83,16 +86,23 @@ export class PatchPair {
     return this.patch(names, "freeze", hooks);
   }
 
-  async patch(names: readonly string[], quiet: Quiet, hooks: Hooks = {}) {
+  async patch(
+    names: readonly string[],
+    quiet: Quiet,
+    hooks: Hooks = {},
+    unusual: Partial<FetchAll> = {},
+  ) {
     this.#hooks = hooks;
     const { signal } = this.#off;
     const offer = { sender: this.#sender, to: "b", checkSource: () => Promise.resolve() };
-    const ticket = await this.source.offerAll(names, quiet, signal, offer);
+    const ticket = await this.source.offerAll(names, quiet, offer, signal);
     const request = {
       parts: names.map((name) => ({ name, continues: true })),
       store: quiet === "freeze" ? "copies" : "incoming",
-      ...{ address: "127.0.0.1", ticket, first: true, isPatch: true },
+      address: "127.0.0.1",
+      ticket,
       last: quiet === "use" ? undefined : { at: new Date().toISOString(), from: "a" },
+      ...unusual,
     } as const;
     let bytes = 0;
     const start = this.#start ?? (() => this.#startHere(false));

@@ -63,6 +63,8 @@ export class VolumeWorld {
       ServiceAnnotations: { Name: name, Labels: {} },
       Slot: slot,
       Status: { State: "pending" },
+      // The nodes have answered the question for its data.
+      DataLook: this.#index,
       container: { Mounts: [{ Type, Source: source, Target: "/data" }] },
     });
     this.apply({ op: "create", table: "task", object: task });

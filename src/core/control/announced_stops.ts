@@ -11,11 +11,7 @@ import type { Node } from "../../model/nodes/node.ts";
 import type { View } from "../../model/view.ts";
 import { type CopiedSet, copiedSets } from "../data/failover/copied_sets.ts";
 import { lacksLastCopy } from "../data/failover/last_copies.ts";
-import {
-  isCopiedFrom,
-  knowsPlannedStops,
-  withPlannedStops,
-} from "../data/failover/planned_stops.ts";
+import { isCopiedFrom, withPlannedStops } from "../data/failover/planned_stops.ts";
 import { placeOn } from "../data/location/places.ts";
 import type { Transaction } from "../store/transaction.ts";
 import { outlastsManagers } from "../data/failover/lease_terms.ts";
@@ -34,7 +30,7 @@ export function recordNodeStop(
   const found = tx.get("node", nodeId);
   if (!found || found.Stopping === stop) return;
   const copied = [...tx.all("volume")].filter(({ Copies }) => Copies?.length);
-  if (stop && (copied.length === 0 || !knowsPlannedStops(tx))) return;
+  if (stop && copied.length === 0) return;
   const { Stopping: _, ...node } = found;
   tx.update("node", stop ? { ...node, Stopping: stop } : node);
   for (const volume of copied) {

@@ -4,7 +4,6 @@ import { timeMs, timeText } from "../../model/meta.ts";
 import type { Node, NodeDescription } from "../../model/nodes/node.ts";
 import { hostNames } from "../../model/nodes/node_names.ts";
 import { nodeRemoval } from "../../model/nodes/node_removal.ts";
-import { withKnownCopies } from "../../model/data/stopped_copies.ts";
 import { compareStates } from "../../model/tasks/task_state.ts";
 import type { Task } from "../../model/tasks/task.ts";
 import { assertTransition, isOnNode } from "../../model/tasks/task_transitions.ts";
@@ -187,7 +186,7 @@ export class Sessions {
       MayReturn: _returned,
       ...rest
     } = node;
-    const { Hostname: said, ...others } = withKnownCopies(view, withBlocked(node, description));
+    const { Hostname: said, ...others } = withBlocked(node, description);
     const { hostname, reported } = hostNames(view, node, said);
     const next: Node = {
       ...rest,

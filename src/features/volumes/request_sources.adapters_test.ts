@@ -513,6 +513,7 @@ test("a swap of 0.3.0 that cannot finish keeps tasks and restores from its data"
     parked,
     isMountPoint: true,
   });
+  node.restart();
   await assert.rejects(
     node.volumes().received.checkWhole([path], signal),
     /mount its disk/,
@@ -535,6 +536,7 @@ for (const isCleared of [false, true]) {
       isMountPoint: true,
       isCleared,
     });
+    node.restart();
     await node.volumes().received.finishInterruptedRenames(signal);
     assert.equal(
       await node.sh("cd data; echo * .fleet*/*"),

@@ -29,9 +29,6 @@ export const DataLoss = obj({
 });
 export type DataLoss = Infer<typeof DataLoss>;
 
-/** From this level of the feature `volumes` on, a standby copy's record has its {@link CopyLoss}. */
-export const COPY_LOSS_LEVEL = 7;
-
 /**
  * Data that a standby copy lacks, although an earlier copy has it. That copy is of the time
  * `GoodAt`, and the same node keeps it aside as `NAME@GoodAt`.

@@ -1,14 +1,8 @@
-/** The records of planned stops, which all need level 6. */
+/** The records of planned stops. */
 import { type Infer, int, list, obj, oneOf, opt, str } from "../json.ts";
 
 /** The level of the kernel and of the feature `volumes` that knows planned stops. */
 export const PLANNED_STOP_LEVEL = 6;
-
-/** The level of the feature `volumes` that counts failed last copies. */
-export const FAILED_COPIES_LEVEL = 7;
-
-/** The level of the feature `volumes` that stores {@link PowerCut}. */
-export const POWER_CUT_LEVEL = 7;
 
 /**
  * A shutdown gives up its last copy after this many failures. The attempts span 30 s, so a target
@@ -69,9 +63,9 @@ export const PlannedStop = obj({
   SettledAt: opt(str),
   /** The ids of the nodes that have a last copy. It is dropped together with `SettledAt`. */
   CopiedTo: opt(list(str)),
-  /** How often a last copy has failed, up to {@link MAX_FAILED_COPIES}. It needs level 7. */
+  /** How often a last copy has failed, up to {@link MAX_FAILED_COPIES}. */
   FailedCopies: opt(int),
-  /** While this is set, the stop can end without its node. It needs level 7. */
+  /** While this is set, the stop can end without its node. */
   PowerCut: opt(PowerCut),
 });
 export type PlannedStop = Infer<typeof PlannedStop>;

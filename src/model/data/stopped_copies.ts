@@ -3,8 +3,7 @@
  * started on the data of an app that fleet runs.
  */
 import { printableLine } from "../../base/printable.ts";
-import { managerBelow } from "../levels.ts";
-import type { Node, NodeDescription, StoppedCopy } from "../nodes/node.ts";
+import type { Node, StoppedCopy } from "../nodes/node.ts";
 import type { Service } from "../services/service.ts";
 import type { Task } from "../tasks/task.ts";
 import { dataTitle } from "./task_data.ts";
@@ -18,17 +17,6 @@ export interface CopyStop {
   readonly copy: Omit<StoppedCopy, "ServiceID" | "At">;
   /** Whether the data that both mount is the task's database. */
   readonly isDatabase: boolean;
-}
-
-/**
- * Removes the reports of stopped copies from a node's description, while some manager is too old to
- * store them.
- */
-export function withKnownCopies(view: View, description: NodeDescription): NodeDescription {
-  const { StoppedCopies, ...Volumes } = description.Volumes ?? {};
-  return StoppedCopies && managerBelow(view, "kernel", 4)
-    ? { ...description, Volumes }
-    : description;
 }
 
 /**

@@ -15,7 +15,7 @@ export const Stranger = obj({
   target: str,
   /**
    * This and the next three fields help to judge whether the container endangers the data. `Writer`
-   * in `writer.ts` explains them. A node of 0.3.0 omits them.
+   * in `writer.ts` explains them.
    */
   command: opt(str),
   otherData: opt(list(str)),

@@ -21,7 +21,7 @@ export const Uncovered = obj({
    * - `driver`: it has a driver or a file system of its own.
    * - `unfollowed`: it is labelled as shared, or is separate on each node.
    * - `new`: there was no known data to save.
-   * - `log`: a backup of 0.7.0 or earlier lacks the log of an SQLite file that is mounted alone.
+   * - `log`: the backup lacks the log of an SQLite file that is mounted alone.
    */
   Reason: oneOf(["excluded", "shared", "network", "driver", "unfollowed", "new", "log"]),
   /** For `shared`, a service outside the stack that uses the data. */

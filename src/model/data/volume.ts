@@ -18,10 +18,7 @@ import { Blank } from "./blank_data.ts";
 export const VolumeUser = obj({
   Slot: str,
   At: str,
-  /**
-   * The stack that the task's service belongs to. Absent if the service is not in a stack, or if an
-   * older version of fleet wrote the record.
-   */
+  /** The stack that the task's service belongs to. Absent if the service is not in a stack. */
   Stack: opt(str),
   /** Set under Compose's rules: the slot needs this data also after its service was removed. */
   Lasting: opt(bool),
@@ -40,9 +37,6 @@ export const VolumeUser = obj({
   Crowded: opt(bool),
 });
 export type VolumeUser = Infer<typeof VolumeUser>;
-
-/** The level that all managers need for a place's `DiskFailed`. */
-export const DISK_FAILURE_LEVEL = 7;
 
 /** The number of mounts that are recorded for one volume or folder. */
 export const MAX_DATA_MOUNTS = 16;
@@ -80,12 +74,13 @@ export const VolumePlace = obj({
    * The `birth` of the {@link NodeData}. It also identifies the data after its node has rejoined.
    */
   Birth: opt(str),
-  /** The `path` of the {@link NodeData}, since 0.4.0. Only releases up to 0.7.0 set `HasLog`. */
+  /** The `path` of the {@link NodeData}. */
   Path: opt(str),
+  /** Has no effect. The node's next report removes it. */
   HasLog: opt(bool),
-  /** The `traits` of the {@link NodeData}. Since 0.4.0. */
+  /** The `traits` of the {@link NodeData}. */
   Traits: opt(DataTraits),
-  /** The project of Docker Compose that has made the volume. Since 0.3.0. */
+  /** The project of Docker Compose that has made the volume. */
   Project: opt(str),
   /** Set if the data is not on the node itself, so that it ties no task to this node. */
   Shared: opt(bool),
@@ -95,9 +90,9 @@ export const VolumePlace = obj({
   GoneAt: opt(str),
   /** Set with `GoneAt` if the node has other data under this name, and that is not empty. */
   Other: opt(bool),
-  /** Set with `GoneAt` if the node has named the mount point whose disk is gone. Since 0.4.0. */
+  /** Set with `GoneAt` if the node has named the mount point whose disk is gone. */
   Unmounted: opt(str),
-  /** Set with `GoneAt` if the data's disk is mounted, but fails. Needs level 7. */
+  /** Set with `GoneAt` if the data's disk is mounted, but fails. */
   DiskFailed: opt(bool),
   /**
    * When tasks began to use different data under this name, as after the volume was deleted and
@@ -108,7 +103,7 @@ export const VolumePlace = obj({
   Dismissed: opt(bool),
   /**
    * When this data was left behind, because all its slots had got other data. It is stored because
-   * later moves and restores overwrite the slots' own times. Since 0.3.0.
+   * later moves and restores overwrite the slots' own times.
    */
   LeftAt: opt(str),
   /** Set if this data had been left behind, and tasks now use it again although it is outdated. */
@@ -126,8 +121,8 @@ export const VolumePlace = obj({
    * Set if this data is a copy that replaced the data of a lost node. `At` is when the copy was
    * made, and the lost node wrote nothing after `LostAt`. While that is not certain, `MayRunOn` has
    * the lost node's id, and `LostAt` is the time of the failover. `HasEveryWrite` marks a copy
-   * that was made after the tasks had stopped, and needs level 6. `DownAt` is when the lost node
-   * was marked as down, so a node that has died wrote nothing after it. It needs level 7.
+   * that was made after the tasks had stopped. `DownAt` is when the lost node
+   * was marked as down, so a node that has died wrote nothing after it.
    */
   FromCopy: opt(
     obj({
@@ -143,7 +138,7 @@ export const VolumePlace = obj({
    * copy since. The node `NodeID` keeps the last good copy.
    */
   Lost: opt(obj({ ...CopyLoss.entries, NodeID: str })),
-  /** Set while this data has a standby copy and is out of service on purpose. Needs level 6. */
+  /** Set while this data has a standby copy and is out of service on purpose. */
   Stop: opt(PlannedStop),
   /**
    * The last backup of this node's data. Only stored while the volume is in use on several nodes,
@@ -157,7 +152,7 @@ export const VolumePlace = obj({
   Saved: opt(bool),
   /**
    * The generation that this data had at its first backup. It tells which backups belong to the
-   * same history. Since 0.4.0.
+   * same history.
    */
   Origin: opt(str),
 });
@@ -192,14 +187,13 @@ export const VolumeCopy = obj({
   Bytes: int,
   /**
    * A container of no service that used the data's path on that node at the time `At`. A failover
-   * waits until it has stopped. Needs level 6.
+   * waits until it has stopped.
    */
   Stranger: opt(str),
-  /** Set while the copy is of data that was emptied. Needs level 7. */
+  /** Set while the copy is of data that was emptied. */
   Lost: opt(CopyLoss),
   /**
    * The costs of this copy and of the one before, from which the time of the next one follows.
-   * Needs level 7.
    */
   Costs: opt(list(CopyCost)),
 });
@@ -220,7 +214,7 @@ export type AsideData = Infer<typeof AsideData>;
 
 /**
  * Why data moves, unless a person has asked for just that: its node is drained, or its app returns
- * to its home. Needs level 6.
+ * to its home.
  */
 export const MoveCause = oneOf(["drain", "return"]);
 export type MoveCause = Infer<typeof MoveCause>;
@@ -245,7 +239,7 @@ export const VolumeMove = obj({
   Total: opt(int),
   /**
    * Set if the move is part of moving this whole stack. All such moves stop their tasks at the same
-   * time. If one fails before that, all fail. Since 0.3.0.
+   * time. If one fails before that, all fail.
    */
   Stack: opt(str),
   Cause: opt(MoveCause),
@@ -298,11 +292,11 @@ export const Volume = obj({
   Copies: opt(list(VolumeCopy)),
   /** Why the last attempt to copy the volume failed. */
   CopyProblem: opt(str),
-  /** Set with `CopyProblem` if the other node has no room for the copy. Needs level 6. */
+  /** Set with `CopyProblem` if the other node has no room for the copy. */
   CopyLacksRoom: opt(bool),
   /**
    * The set-aside data that could replace lost data. Only stored while a task waits for lost data
-   * of this volume. Since 0.3.0.
+   * of this volume.
    */
   Aside: opt(list(AsideData)),
   /** Set from a restore that has given up excluded data until a node has files in it again. */
@@ -381,7 +375,7 @@ export const NodeData = obj({
   project: opt(v.pipe(str, v.maxLength(256))),
   /**
    * The {@link labelMark} of each of {@link personsLabels}. Absent if the volume has too many
-   * labels, or if the node has 0.3.0.
+   * labels.
    */
   labels: opt(v.pipe(list(int), v.maxLength(MAX_LABEL_MARKS))),
   /** Where the folder is, if a symbolic link leads there. */
@@ -395,10 +389,7 @@ export const NodeData = obj({
   flaw: opt(
     obj({ kind: DataFlaw, generation: str, mount: opt(PathText), hasDiskFailed: opt(bool) }),
   ),
-  /**
-   * Set if the node's own check has found no flaw, to the generation that it has checked. A node of
-   * 0.3.0 omits it.
-   */
+  /** Set if the node's own check has found no flaw, to the generation that it has checked. */
   soundIn: opt(str),
 });
 export type NodeData = Infer<typeof NodeData>;

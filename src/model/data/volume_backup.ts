@@ -17,14 +17,12 @@ export const BackupRepository = obj({
   Password: str,
   /**
    * The person's password, which seals the cluster's state and stays on the managers. If it is
-   * absent, `Password` is still the person's, and the state is not saved. Since 0.3.0.
+   * absent, `Password` is still the person's, and the state is not saved.
    */
   StatePassword: opt(str),
-  /** restic's id of the key that `Password` opens. Since 0.3.0. */
+  /** restic's id of the key that `Password` opens. */
   KeyID: opt(str),
-  /**
-   * restic's id of the repository; absent if 0.4.0 opened it. Since 0.5.0, like the next three.
-   */
+  /** restic's id of the repository, if it is known. */
   ID: opt(str),
   /** When a person chose this repository in place of another one, which has the earlier backups. */
   Since: opt(str),
@@ -84,7 +82,7 @@ export const BackupPlan = obj({
 });
 export type BackupPlan = Infer<typeof BackupPlan>;
 
-/** A volume or folder on one node that a backup could not save. Needs level 6. */
+/** A volume or folder on one node that a backup could not save. */
 export const MissingPart = obj({
   Name: str,
   /** The node's name. Empty for data that is on no node. */
@@ -110,9 +108,9 @@ export const VolumeJob = obj({
   Kind: oneOf(JOB_KINDS),
   /** The node whose data is saved or replaced; for a check, the node that reads the repository. */
   NodeID: str,
-  /** Set if a person has started the backup. Since 0.4.0. */
+  /** Set if a person has started the backup. */
   ByHand: opt(bool),
-  /** The data that a backup has left out from its start. Needs level 6. */
+  /** The data that a backup has left out from its start. */
   Missing: opt(list(MissingPart)),
   /** The snapshot to restore or to check. */
   Snapshot: opt(str),
@@ -129,7 +127,7 @@ export const VolumeJob = obj({
   Replacing: opt(bool),
   /**
    * Set if a person allows the restore to delete the old data, where the disk has no room to set it
-   * aside. Since 0.4.0.
+   * aside.
    */
   Overwrite: opt(bool),
   /** Why a restore with `Replacing` has not finished. The leader keeps trying. */
@@ -143,9 +141,8 @@ export const VolumeJob = obj({
   Bytes: opt(int),
   Total: opt(int),
   /**
-   * Managers of level 3 do not know {@link StackReservation}, so for them a reservation is stored
-   * as a job with three more fields. `Stack` is its stack, `Nodes` are its `Stops`, and `OfUpdate`
-   * is set if its kind is `update`.
+   * A job with these three fields is a {@link StackReservation}. `Stack` is its stack, `Nodes` are
+   * its `Stops`, and `OfUpdate` is set if its kind is `update`.
    */
   Stack: opt(str),
   Nodes: opt(list(str)),
@@ -153,7 +150,7 @@ export const VolumeJob = obj({
 });
 export type VolumeJob = Infer<typeof VolumeJob>;
 
-/** Keeps other work away from a volume during the job `ID` of a whole stack. Since 0.4.0. */
+/** Keeps other work away from a volume during the job `ID` of a whole stack. */
 export const StackReservation = obj({
   ID: str,
   Kind: oneOf(["update", "backup", "restore"]),
@@ -170,15 +167,15 @@ export const StackReservation = obj({
 });
 export type StackReservation = Infer<typeof StackReservation>;
 
-/** What a backup lacks. Since 0.4.0. */
+/** What a backup lacks. */
 export const BackupGaps = obj({
   Uncovered: opt(list(Uncovered)),
   Lost: opt(list(DataLoss)),
-  /** Set if the backup is partial. Needs level 6. */
+  /** Set if the backup is partial. */
   Missing: opt(list(MissingPart)),
-  /** The volumes and folders that share a disk with the repository. Since 0.5.0. */
+  /** The volumes and folders that share a disk with the repository. */
   SameDisk: opt(list(str)),
-  /** restic's id of the repository that has the backup. Since 0.5.0. */
+  /** restic's id of the repository that has the backup. */
   Repository: opt(str),
 });
 export type BackupGaps = Infer<typeof BackupGaps>;
@@ -209,18 +206,18 @@ export const JobResult = obj({
   /** The volumes, folders and paths inside them that a restore has not brought back. */
   Unrestored: opt(list(str)),
   /**
-   * Set for a `Problem` or `Note` that has its own advice. Since 0.3.0.
+   * Set for a `Problem` or `Note` that has its own advice.
    * - `unread`: a check could not read the snapshot.
    * - `other-data`: a scheduled backup refused data that may not be what was backed up before.
    * - `snapshots-stay`: only the removal of old snapshots failed, as in an append-only repository.
    */
   Reason: opt(oneOf(["unread", "other-data", "snapshots-stay"])),
-  /** Set if the job was that of a whole stack. Since 0.3.0. */
+  /** Set if the job was that of a whole stack. */
   Stack: opt(str),
 });
 export type JobResult = Infer<typeof JobResult>;
 
-/** The data that one node had when all machines were lost. Since 0.3.0. */
+/** The data that one node had when all machines were lost. */
 export const AwaitedData = obj({
   /** The lost node's name. */
   Node: str,

@@ -7,7 +7,7 @@ import { commonMounts } from "./task_data.ts";
 import { isAnonymous } from "./volume.ts";
 import { withoutDigest } from "../images/image_digest.ts";
 
-/** A container's writable mount of some data. Nodes of 0.3.0 name only the image and the target. */
+/** A container's writable mount of some data. */
 export interface Writer {
   readonly image: string;
   /** The path in the container. */

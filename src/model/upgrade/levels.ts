@@ -45,3 +45,6 @@ export const formatIn = (levels: Levels | undefined): number => levels?.["kernel
 
 /** Without these settings in its session, an agent of 0.7.0 neither restarts nor announces a stop. */
 export const SESSION_FLAGS = { countsRestarts: true, answersStops: true } as const;
+
+/** A leader of 0.7.0 gives a lease only to a node with this in its `Description.Volumes`. */
+export const VOLUME_SUPPORT = { Level: 2 } as const;

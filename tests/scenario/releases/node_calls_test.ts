@@ -33,8 +33,8 @@ const CALLS: Readonly<Record<string, NodeCall>> = {
   ...{ ...DATA_CALLS, ...REPLACE_CALLS, ...CHECKPOINT_CALLS },
   ...{ ...BACKUP_CALLS, ...STATE_CALLS, ...CHECK_CALLS, ...FILE_CALLS },
 };
-/** The transfer protocol of 0.1.0, which no leader since 0.6.0 uses. */
-const RETIRED = /^volume-(offer|fetch|keep)\?/;
+/** A leader of 0.7.0 sends these only to nodes that are older than itself. */
+const RETIRED = /^volume-(offer|fetch|keep|adopt|flush|clear)\b/;
 /** Each line has a request that a release added, the form of its answer, and perhaps a result. */
 const RELEASED = ["b97e407", "89a5b0b", "bd9fb79", "6e96b7d", "cb08cea"]
   .map((commit) => new URL(`../testdata/node_calls_${commit}.txt`, import.meta.url))

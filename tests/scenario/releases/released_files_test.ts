@@ -94,8 +94,9 @@ for (const { commit, version, level } of SAMPLES) {
       }
       // A restore of the folder and the file would write outside the sample.
       const names = ["shop_db", "shop_cache"];
-      const request = { stack: "shop", names, at: kept[0]!.id.split("@")[1]!, until: "" };
-      await new Checkpoints(volumes).restore(request, signal);
+      const parts = names.map((name) => ({ name, version: kept[0]!.id.split("@")[1]! }));
+      const request = { at: new Date().toISOString(), parts };
+      await new Checkpoints(volumes).replace("replace", request, signal);
       assert.deepEqual(names.map(node.wordOf), ["checkpoint\n", "checkpoint\n"]);
     });
   });

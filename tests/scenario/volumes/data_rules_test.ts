@@ -358,15 +358,6 @@ Deno.test("a drained database is told where it can move, and starts empty only a
   assert.deepEqual(cluster.places("db"), ["n2"]);
 });
 
-Deno.test("a reset for a waiting task is refused while a manager does not store why tasks wait", async () => {
-  const cluster = await withDatabase("stay");
-  const Description = { Hostname: "old", Levels: { kernel: 2, volumes: 2 } };
-  cluster.addNode("old", { Role: "manager", Description, Status: { State: "down" } });
-  cluster.updateNode("n1", (node) => ({ ...node, Spec: { ...node.Spec, Availability: "drain" } }));
-  await cluster.run();
-  assert.throws(() => cluster.perform("volume.reset", { name: "data" }), /manager old .* upgrade/);
-});
-
 Deno.test("data that a task has left behind comes back together", async () => {
   const leaving: Record<string, (cluster: DataCluster) => void> = {
     anywhere: () => {},

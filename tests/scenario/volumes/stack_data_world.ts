@@ -100,7 +100,7 @@ export async function stackDataWorld(beforeCall: () => void = () => {}) {
         return { port: 1, ticket: "", certificate: "", sizes: [], strangers: [] };
       }
       if (what === "data-fetch") {
-        return { Bytes: 1, Labels: [] };
+        return { Bytes: 1, Labels: [], PauseMs: 0, Patch: { Sizes: [], AfterMs: 0, WorkMs: 0 } };
       }
       if (what === "backup-recall") {
         const { text } = backups.find(({ ID }) => ID === request.snapshot)!;

@@ -11,7 +11,6 @@ import type { ExchangeRequest } from "@/src/model/calls/exchange.ts";
 import { DATA_LEVEL, type VolumePlace } from "@/src/model/data/volume.ts";
 import { api } from "../cluster_api.ts";
 import { FEATURES } from "@/src/wiring/features.ts";
-import { levelsUpTo } from "../../support/levels.ts";
 
 const AT = "2026-11-19T08:00:00.000Z";
 const HOME = { NodeID: "node1", Users: [{ Slot: "db.1", At: AT }] };
@@ -22,7 +21,7 @@ const PREVIOUS = idOf("web");
 const GOOD = idOf("wiki");
 
 /** One node with the volume `db`, the folder `/srv/notes`, and four leftovers. */
-function world(Levels = levelsOf(FEATURES), kindOfNotes: { kind?: string } = { kind: "moved" }) {
+function world(kindOfNotes: { kind?: string } = { kind: "moved" }) {
   let Aside = [
     { id: DB, kind: "moved", until: "2026-11-26T08:00:00.000Z" },
     { id: NOTES, ...kindOfNotes },
@@ -50,7 +49,11 @@ function world(Levels = levelsOf(FEATURES), kindOfNotes: { kind?: string } = { k
   };
   write((tx) => {
     const node = tx.get("node", "node1")!;
-    const Description = { Hostname: "h1", Levels, Volumes: { Level: DATA_LEVEL } };
+    const Description = {
+      Hostname: "h1",
+      Levels: levelsOf(FEATURES),
+      Volumes: { Level: DATA_LEVEL },
+    };
     tx.update("node", { ...node, Status: { State: "ready" }, Description });
     for (const ID of ["db", "/srv/notes"]) tx.create("volume", { ID, Places: [HOME] });
   });
@@ -103,7 +106,7 @@ Deno.test("without a terminal and without --yes, a prune deletes nothing", async
 
 for (const kind of [{}, { kind: "changes" }, { kind: "of-a-later-version" }]) {
   Deno.test(`replaced data with ${JSON.stringify(kind)} is marked, and goes only by its id`, async () => {
-    const { fleet, send, left } = world(levelsOf(FEATURES), kind);
+    const { fleet, send, left } = world(kind);
     assert.match((await fleet(["ls"])).out, /^.srv.notes@.* writes that exist nowhere else$/m);
     const { err } = await fleet(["prune", "-y", "/srv/notes"]);
     assert.ok(err.includes(`nowhere else; to delete it: fleet volume prune ${NOTES}\n`), err);
@@ -117,7 +120,7 @@ for (const kind of [{}, { kind: "changes" }, { kind: "of-a-later-version" }]) {
 }
 
 Deno.test("an id that two nodes have deletes such data only on the node that a person names", async () => {
-  const { fleet, write, left } = world(levelsOf(FEATURES), {});
+  const { fleet, write, left } = world({});
   write((tx) => {
     const node = tx.get("node", "node1")!;
     tx.create("node", {
@@ -177,12 +180,6 @@ Deno.test("a prune leaves the data that a move may need", async () => {
   write((tx) => tx.update("volume", { ...tx.get("volume", "db")!, Move }));
   assert.match((await fleet(["prune", DB])).err, /stays, because a move runs/);
   assert(left().includes(DB));
-});
-
-Deno.test("a node below the floor deletes nothing", async () => {
-  const { fleet, left } = world(levelsUpTo(4));
-  assert.match((await fleet(["prune", "-y"])).err, /h1 has a version .*fleet upgrade --all/);
-  assert.deepEqual(left(), [DB, NOTES, PREVIOUS, GOOD]);
 });
 
 Deno.test("the list has the sizes of folders, missing data, and the end of old data", async () => {

@@ -11,13 +11,9 @@ import { foldersReadInPart } from "../location/project_folders.ts";
 import { isOutsideReader } from "../location/readers.ts";
 import { linkedOut } from "../location/real_paths.ts";
 import { dataOf, nextTaskOf, serviceOfSlot, STACK_LABEL } from "../location/task_data.ts";
-import { nodeLevel } from "../../../model/levels.ts";
 import { dataBySlot, matesTasks, tasksOn } from "../location/node_tasks.ts";
 import { coveredDataOn, isDeletedLeftover } from "../standby/covered_data.ts";
 import { currentUses, isDropped, isSharedFolder } from "../location/current_data.ts";
-
-/** A node with this level of the feature `volumes` can replace nested folders together. */
-const NESTING_LEVEL = 4;
 
 /**
  * Returns the volumes and folders on a node that are moved, copied, backed up and restored at one
@@ -89,7 +85,7 @@ function setsInUse(view: View, name: string, nodeId: string, isBackup: boolean):
     const relevant = dataOf(view, task).filter((data) => data.counts || data.name === name);
     // A backup leaves out the data of other stacks that the task only reads.
     const own = relevant.filter((data) =>
-      !isBackup || data.writes || !isOutsideReader(view, task, data.name, nodeId)
+      !isBackup || data.writes || !isOutsideReader(view, task, data.name)
     );
     // A mount inside another one is data of its own if a symbolic link leads out of the outer one.
     const names = [...own.map((data) => data.name), ...linkedOut(view, task.Spec, nodeId)];
@@ -98,22 +94,15 @@ function setsInUse(view: View, name: string, nodeId: string, isBackup: boolean):
   const tasks = tasksOn(view, nodeId);
   const stacks = Map.groupBy(tasks, (task) => task.ServiceAnnotations?.Labels?.[STACK_LABEL]);
   stacks.delete(undefined);
-  const nested = hasNestingLevel(view, nodeId)
-    ? [...stacks.values()].flatMap((stackTasks) => nestedPairs(stackTasks.flatMap(namesOf)))
-    : [];
+  const nested = [...stacks.values()].flatMap((stackTasks) =>
+    nestedPairs(stackTasks.flatMap(namesOf))
+  );
   return [
     ...nested,
     ...tasks.map((task) => [task, ...matesTasks(view, task)].flatMap(namesOf)),
     ...setsOfRemovedServices(view, nodeId),
     ...isBackup ? [] : coveredDataOn(view, nodeId),
   ].map((set) => set.length > 1 ? set.filter(isThere) : []);
-}
-
-/** Whether the node can replace folders together that lie inside each other. */
-function hasNestingLevel(view: View, nodeId: string): boolean {
-  const node = view.get("node", nodeId);
-  // A removed node's standby copies were made with nested folders together, and fail over so.
-  return node === undefined || nodeLevel(node, "volumes") >= NESTING_LEVEL;
 }
 
 /**

@@ -21,7 +21,6 @@ import { placeOn } from "../location/places.ts";
 import { hasEveryWrite, stopAfterCopy } from "./last_copies.ts";
 import { MIN_FAILOVER_MS } from "./lease.ts";
 import { hasLeft, hasStopped } from "./stopped_writers.ts";
-import { hasDataLevel } from "../location/nodes_to_ask.ts";
 import { fitOfTasks } from "../../scheduler/fit.ts";
 import { usersOn } from "../location/node_tasks.ts";
 import { mayBeReplaced, reservationOf } from "../jobs/reservation.ts";
@@ -69,7 +68,7 @@ export interface UsableCopy {
   readonly nodeId: string;
   /** The time of the oldest copy. */
   readonly at: string;
-  /** Whether all copies show the same moment. An old node makes them one by one. */
+  /** Whether all copies show the same moment. */
   readonly isOneMoment: boolean;
   /** Whether some of the data's tasks may run on the node. Also true if there are no tasks. */
   readonly mayRun: boolean;
@@ -216,12 +215,9 @@ function isDownLongEnough(
   set: CopiedSet,
   { node, nowMs, lapse }: { node: Node; nowMs: number; lapse: Lapse | undefined },
 ): boolean {
-  const failoverMs = set.plan.TakeOverMs;
-  const downMs = nowMs - timeMs(node.DownSince);
+  if (!hasLeft(node)) return hasStopped(view, set, lapse);
   // A node that has left the cluster removes its tasks by itself, so no lapse is needed.
-  if (hasLeft(node)) return downMs >= Math.max(failoverMs, MIN_FAILOVER_MS);
-  // An older node takes no lease and never stops its tasks, so only the time counts.
-  return hasDataLevel(node) ? hasStopped(view, set, lapse) : downMs >= failoverMs;
+  return nowMs - timeMs(node.DownSince) >= Math.max(set.plan.TakeOverMs, MIN_FAILOVER_MS);
 }
 
 /** Whether a volume is missing on a ready node in a way that needs no person's judgement. */

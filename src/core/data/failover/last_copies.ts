@@ -6,7 +6,7 @@ import type { PlannedStop, StopCause } from "../../../model/data/planned_stop.ts
 import type { View } from "../../../model/view.ts";
 import { placeOn } from "../location/places.ts";
 import type { CopiedSet } from "./copied_sets.ts";
-import { knowsPlannedStops, stopOfAbsentNode } from "./planned_stops.ts";
+import { stopOfAbsentNode } from "./planned_stops.ts";
 
 /** The `names` of a set's volumes and folders, and the id of their node (`from`). */
 type Data = Pick<CopiedSet, "names" | "from">;
@@ -14,7 +14,7 @@ type Data = Pick<CopiedSet, "names" | "from">;
 /** The planned stop of each of the set's names, in their order; undefined for data in service. */
 function stopsOf(view: View, { names, from }: Data): (PlannedStop | undefined)[] {
   const node = view.get("node", from);
-  const isDown = node?.Status.State === "down" && knowsPlannedStops(view);
+  const isDown = node?.Status.State === "down";
   return names.map((name) => {
     const place = placeOn(view.get("volume", name), from);
     // The leader may not have stored yet what the node said as it went down.

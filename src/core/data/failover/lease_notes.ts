@@ -8,7 +8,6 @@ import { hasEveryWrite, olderCopyText, stopAfterCopy } from "./last_copies.ts";
 import { placeOn } from "../location/places.ts";
 import { chooseWitnesses } from "./witnesses.ts";
 import { hasLeft, hasSignedOff, leasedMs } from "./stopped_writers.ts";
-import { hasDataLevel } from "../location/nodes_to_ask.ts";
 import { SLOW_BOOT_MS } from "../../../model/data/planned_stop.ts";
 
 /**
@@ -20,20 +19,17 @@ export function whyNotAutomatic(view: View, set: CopiedSet, nowMs: number): stri
   const isLost = !node || node.Status.State === "down";
   const olderCopy = isLost && whyCopyIsTooOld(view, set);
   if (olderCopy) return olderCopy;
-  if (!node || !wantsAutomaticFailover(set) || !needsLease(node)) return undefined;
+  if (!node || !wantsAutomaticFailover(set) || hasLeft(node)) return undefined;
   if (node.Status.State === "down") return whyNotProvenStopped(view, set, node);
   return whyNoLease(view, node, nowMs);
 }
 
 const wantsAutomaticFailover = ({ plan }: CopiedSet): boolean => plan.TakeOverMs !== 0;
 
-/** False for a node that is too old for leases, and for one that has left the cluster. */
-const needsLease = (node: Node): boolean => hasDataLevel(node) && !hasLeft(node);
-
 /** Why a node that is not down gets no lease; undefined if nothing is in the way. */
 function whyNoLease(view: View, node: Node, nowMs: number): string | undefined {
   const name = nodeName(node);
-  if (chooseWitnesses(view, node, nowMs).length < MIN_WITNESSES) return tooFewNodesText(view, name);
+  if (chooseWitnesses(view, node, nowMs).length < MIN_WITNESSES) return tooFewNodesText(name);
   return node.Lease?.Problem && `${name} got no lease: ${node.Lease.Problem}`;
 }
 
@@ -43,7 +39,7 @@ function whyNotProvenStopped(view: View, set: CopiedSet, node: Node): string | u
   const hasLease = leasedMs(view, set) !== undefined;
   if (!hasLease) {
     return view.count("node") <= MIN_WITNESSES
-      ? tooFewNodesText(view, name)
+      ? tooFewNodesText(name)
       : `${name} has no lease that would stop its tasks`;
   }
   // `Doubt` is the leader's reason not to believe that the node's tasks have stopped.
@@ -72,13 +68,10 @@ export function whyCopyIsTooOld(view: View, set: CopiedSet): string | undefined 
   return `${text} (after a power cut of all machines, it comes ${minutes} min after the others are back)`;
 }
 
-function tooFewNodesText(view: View, name: string): string {
-  const isOld = (node: Node) => node.Status.State === "ready" && !hasDataLevel(node);
-  const upgrade = [...view.all("node")].some(isOld) ? " with this version of fleet" : "";
-  const needed = MIN_WITNESSES + 1;
-  return `with fewer than ${needed} ready nodes${upgrade}, ` +
-    `${name} cannot tell a lost manager from being cut off`;
-}
+const tooFewNodesText = (name: string): string =>
+  `with fewer than ${
+    MIN_WITNESSES + 1
+  } ready nodes, ${name} cannot tell a lost manager from being cut off`;
 
 /** Whether enough of the node's witnesses are ready to permit a failover. */
 function hasMajority(view: View, { Lease }: Node): boolean {
@@ -95,10 +88,6 @@ function hasMajority(view: View, { Lease }: Node): boolean {
 export function failoverNote(view: View, set: CopiedSet, nowMs: number): string | undefined {
   const node = view.get("node", set.from);
   if (!node || !wantsAutomaticFailover(set)) return undefined;
-  if (!hasDataLevel(node)) {
-    return `${nodeName(node)} keeps its tasks running when it is cut off, even after a failover: ` +
-      "upgrade it (fleet upgrade --all)";
-  }
   const why = whyNotAutomatic(view, set, nowMs);
   if (why !== undefined) return `a failover needs ${failoverCommand(view, set)}, because ${why}`;
   if (set.plan.TakeOverMs >= MIN_FAILOVER_MS) return undefined;

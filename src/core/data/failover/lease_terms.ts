@@ -4,7 +4,6 @@ import type { Node } from "../../../model/nodes/node.ts";
 import type { View } from "../../../model/view.ts";
 import { type CopiedSet, copiedSets } from "./copied_sets.ts";
 import { MIN_FAILOVER_MS, MIN_WITNESSES } from "./lease.ts";
-import { hasDataLevel } from "../location/nodes_to_ask.ts";
 import { chooseWitnesses, readyNodes } from "./witnesses.ts";
 
 /** The most volumes and folders in one lease. Further data has no automatic failover. */
@@ -44,8 +43,7 @@ function wantedTerms(
   sets: readonly CopiedSet[],
   { nowMs, unfit }: { readonly nowMs: number; readonly unfit: ReadonlySet<string> },
 ): Terms {
-  // A node without the data level has a version of fleet that knows no leases.
-  const Data = hasDataLevel(node) && !outlastsManagers(view, node) ? leasedData(sets) : [];
+  const Data = outlastsManagers(view, node) ? [] : leasedData(sets);
   const Witnesses = Data.length > 0 ? chooseWitnesses(view, node, nowMs, unfit) : [];
   return Witnesses.length >= MIN_WITNESSES ? { Data, Witnesses } : { Data: [], Witnesses: [] };
 }

@@ -2,16 +2,9 @@
  * Decides whether data with standby copies is in a planned stop. The result is stored in the data's
  * place, because a node that is down no longer shows whether its tasks had stopped before.
  */
-import {
-  PLANNED_STOP_LEVEL,
-  type PlannedStop,
-  POWER_CUT_LEVEL,
-  type PowerCut,
-  type StopCause,
-} from "../../../model/data/planned_stop.ts";
+import type { PlannedStop, PowerCut, StopCause } from "../../../model/data/planned_stop.ts";
 import { dataMounts } from "../../../model/data/task_data.ts";
 import type { Volume, VolumePlace } from "../../../model/data/volume.ts";
-import { managerBelow } from "../../../model/levels.ts";
 import { timeText } from "../../../model/meta.ts";
 import type { Node } from "../../../model/nodes/node.ts";
 import { slotName, type Task } from "../../../model/tasks/task.ts";
@@ -36,7 +29,7 @@ export function withPlannedStops(view: View, volume: Volume, nowMs: number): Vol
     withStop(place, presentStop(view, volume, place, nowMs))
   );
   const isSame = Places.every((place, index) => place === volume.Places[index]);
-  return isSame || !knowsPlannedStops(view) ? volume : { ...volume, Places };
+  return isSame ? volume : { ...volume, Places };
 }
 
 /** The stop that the place should have now; undefined if its data is in service or has no copy. */
@@ -69,7 +62,6 @@ function presentStop(
  * yet may have shut down unheard, so its copied data counts as stopped until it runs again.
  */
 export function stopsAfterOutage(view: View): Change[] {
-  if (!knowsPlannedStops(view)) return [];
   return changePlaces(view, (volume, place) => withOutageStop(view, volume, place));
 }
 
@@ -77,8 +69,8 @@ function withOutageStop(view: View, volume: Volume, place: VolumePlace): VolumeP
   const node = view.get("node", place.NodeID);
   const isMissing = node !== undefined && node.Status.State !== "ready";
   if (!isMissing || !isCopiedFrom(volume, node.ID)) return place;
-  const mark = !managerBelow(view, "volumes", POWER_CUT_LEVEL) && { PowerCut: "possible" as const };
-  return withStop(place, stopOfAbsentNode(node, place) ?? { Cause: "managers", ...mark });
+  const outage: PlannedStop = { Cause: "managers", PowerCut: "possible" };
+  return withStop(place, stopOfAbsentNode(node, place) ?? outage);
 }
 
 const powerCutOf = ({ Stop }: VolumePlace): PowerCut | undefined =>
@@ -206,10 +198,6 @@ function hasComingWriter(view: View, volume: Volume, nodeId: string): boolean {
     );
   });
 }
-
-/** Whether all managers keep the records of planned stops. */
-export const knowsPlannedStops = (view: View): boolean =>
-  !managerBelow(view, "kernel", PLANNED_STOP_LEVEL);
 
 /** Whether another node has a standby copy of the volume's data on this node. */
 export const isCopiedFrom = ({ Copies = [] }: Volume, nodeId: string): boolean =>

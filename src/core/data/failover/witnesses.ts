@@ -4,7 +4,6 @@ import { timeMs } from "../../../model/meta.ts";
 import type { Node } from "../../../model/nodes/node.ts";
 import type { View } from "../../../model/view.ts";
 import { MAX_WITNESSES } from "./lease.ts";
-import { hasDataLevel } from "../location/nodes_to_ask.ts";
 import { tunnelAddressOf } from "../../../model/networks/tunnel_plan.ts";
 
 /** A witness is replaced once it has been down for this long. */
@@ -24,8 +23,7 @@ export function chooseWitnesses(
   nowMs: number,
   unfit: ReadonlySet<string> = new Set(),
 ): NodeLease["Witnesses"] {
-  const isFit = (other: Node) =>
-    other.ID !== node.ID && hasDataLevel(other) && !unfit.has(other.ID);
+  const isFit = (other: Node) => other.ID !== node.ID && !unfit.has(other.ID);
   const mayStay = (witness: Node) =>
     witness.Status.State !== "down" || nowMs - timeMs(witness.DownSince) < WITNESS_DOWN_MS;
   const kept = (node.Lease?.Witnesses ?? [])

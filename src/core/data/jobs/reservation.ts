@@ -40,16 +40,15 @@ function reservationOfJob(volume: Volume, job: VolumeJob): Reservation {
     NodeID: job.NodeID,
     ...(job.Phase === "wait" && { Waits: true }),
     ...(job.Phase === "stop" && { Stops: job.Nodes ?? [job.NodeID] }),
-    ...(job.Kind === "restore" && { Slots: job.Slots ?? slotsOfOldRestore(volume, job.NodeID) }),
+    ...(job.Kind === "restore" && { Slots: job.Slots ?? impliedSlots(volume, job.NodeID) }),
   };
 }
 
 /**
- * The form in which managers and clients of 0.3.0 understand a reservation. They know only backups
- * and restores, and mark those of an update with `OfUpdate`. `Replacing` tells them to keep the
- * tasks stopped, because some data may be replaced already.
+ * A stack's reservation as the job that a volume's details show. `Replacing` says that the tasks
+ * stay stopped, because some data may be replaced already.
  */
-export function inLevel3Form({ Kind, Waits, Stops, ...common }: StackReservation): VolumeJob {
+export function asVolumeJob({ Kind, Waits, Stops, ...common }: StackReservation): VolumeJob {
   const running: VolumeJob = {
     ...common,
     Kind: common.Slots ? "restore" : "backup",
@@ -61,11 +60,10 @@ export function inLevel3Form({ Kind, Waits, Stops, ...common }: StackReservation
 }
 
 /**
- * The slots that will use the data of a restore that an older version has started, and that names
- * none. A slot is included if its data is on the job's node, or if no other slot of its service has
- * used the volume.
+ * The slots that will use the data of a restore without `Slots`. A slot is included if its data is
+ * on the job's node, or if no other slot of its service has used the volume.
  */
-function slotsOfOldRestore(volume: Volume, nodeId: string): string[] {
+function impliedSlots(volume: Volume, nodeId: string): string[] {
   const users = volume.Places.flatMap(({ Users = [] }) => Users);
   const slots = [...new Set(users.map((user) => user.Slot))];
   return slots.filter((slot) =>

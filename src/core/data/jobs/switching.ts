@@ -43,7 +43,7 @@ function mayKeepReading(view: View, volume: Volume, task: Task): boolean {
   // Nodes report a creation time (`Birth`) for folders, so a path without one may be a file.
   const mayBeFile = isFolder(volume.ID) && !placeOn(volume, NodeID)?.Birth;
   const mustMountAgain = mayBeFile && Kind !== "backup";
-  return staysOnNode && !mustMountAgain && isOutsideReader(view, task, volume.ID, NodeID);
+  return staysOnNode && !mustMountAgain && isOutsideReader(view, task, volume.ID);
 }
 
 /**

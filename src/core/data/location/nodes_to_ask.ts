@@ -6,10 +6,9 @@
 import { isAwaited, type Node } from "../../../model/nodes/node.ts";
 import { slotName, type Task } from "../../../model/tasks/task.ts";
 import type { View } from "../../../model/view.ts";
-import { DATA_LEVEL } from "../../../model/data/volume.ts";
 import { placeOfSlot } from "./places.ts";
 import { dataOf } from "./task_data.ts";
-import { differingManager } from "../../../model/upgrade/gate.ts";
+import { differingManager, hasOtherVersion } from "../../../model/upgrade/gate.ts";
 
 /** In a larger cluster, new data is placed by the nodes' regular reports, without asking all. */
 const MAX_NODES_ASKED = 100;
@@ -33,9 +32,9 @@ export function awaitsNodeReports(view: View, task: Task): boolean {
   return nodesThatMatter(view, task).some((node) => isAwaited(node) || isUnasked(task, node));
 }
 
-/** Whether the node's version of fleet can answer questions on its data, and can hold a lease. */
-export const hasDataLevel = (node: Node | undefined): boolean =>
-  (node?.Description?.Volumes?.Level ?? 0) >= DATA_LEVEL;
+/** Whether the leader can ask the node for its data. */
+export const reportsData = (node: Node | undefined): boolean =>
+  node?.Description?.Volumes !== undefined && !hasOtherVersion(node);
 
 /**
  * The nodes whose answer can change where a pending task starts: those with its data, or all nodes
@@ -50,7 +49,7 @@ function nodesThatMatter(view: View, task: Task): Node[] {
     .map(({ name }) => locate(view, task, name));
   const asksAll = locations.includes("anywhere") && view.count("node") <= MAX_NODES_ASKED;
   const nodes = asksAll ? view.all("node") : new Set(locations.filter((at) => at !== "anywhere"));
-  return [...nodes].filter(hasDataLevel);
+  return [...nodes].filter(reportsData);
 }
 
 /**

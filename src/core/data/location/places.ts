@@ -69,7 +69,7 @@ export const hasCopyOf = ({ Copies = [] }: Volume, nodeId: string): boolean =>
 
 /**
  * True if the volume's original data is lost and only copies remain. The volume then fails over to
- * a copy at once. Only older versions record a loss like this, by clearing `From` in the copies.
+ * a copy at once. Such a record has no place, and its copies have an empty `From`.
  */
 export const isOnlyCopied = (volume: Volume | undefined): boolean =>
   volume?.CopyPlan !== undefined && volume.Places.length === 0 && hasCopyOf(volume, "");

@@ -3,7 +3,7 @@ import { makeTask } from "@/tests/support/make_task.ts";
 import { META, NOW, VolumeWorld } from "@/tests/support/volume_world.ts";
 import { schedule } from "../../scheduler/scheduler.ts";
 import type { MemoryStore } from "../../store/memory_store.ts";
-import { timeText } from "../../../model/meta.ts";
+import { timeMs, timeText } from "../../../model/meta.ts";
 import type { Task } from "../../../model/tasks/task.ts";
 import type { Change } from "../../../model/view.ts";
 import { sentenceOf } from "../../../model/tasks/wait.ts";
@@ -13,6 +13,8 @@ import { dueFailovers as dueSets } from "../failover/failovers.ts";
 import { placeOfSlot } from "./places.ts";
 import { dataNote } from "../waits/data_flaws.ts";
 import { waitsForData } from "../waits/reasons.ts";
+import { Transaction } from "../../store/transaction.ts";
+import type { Lapse } from "../../../model/data/lease.ts";
 
 Deno.test("a task returns to the node with its data, also when others are emptier", () => {
   const world = new VolumeWorld("h1", "h2", "h3");
@@ -513,6 +515,7 @@ Deno.test("a service whose volumes are restored together starts when all are the
   assert.equal(world.start("old", 1, "mail"), "h1", "its data is replaced later");
   const { NodeID: _, ...task } = makeTask("both", {
     Status: { State: "pending" },
+    DataLook: world.store.index,
     container: { Mounts: ["mail", "state"].map((Source) => ({ Type: "volume", Source })) },
   });
   world.apply({ op: "create", table: "task", object: task });
@@ -520,8 +523,18 @@ Deno.test("a service whose volumes are restored together starts when all are the
   assert.equal(world.store.get("task", "both")?.Status.Err, "waits for the restore of volume mail");
 });
 
+/** Each node that is down has had a lease for all data, which nobody has renewed since. */
 function dueFailovers(store: MemoryStore, nowMs: number) {
-  return dueSets(store, nowMs).flatMap(({ set, nodeId }) =>
+  const view = new Transaction(store, nowMs);
+  const Data = [...store.all("volume")].map(({ ID }) => ({ Name: ID, TakeOverMs: 0 }));
+  const lapses = new Map<string, Lapse>();
+  for (const node of store.all("node")) {
+    if (node.DownSince === undefined) continue;
+    view.update("node", { ...node, Lease: { ID: "lease", Data, Witnesses: [], Confirmed: true } });
+    const unrenewedMs = nowMs - timeMs(node.DownSince);
+    lapses.set(node.ID, { leaseId: "lease", downSince: node.DownSince, unrenewedMs });
+  }
+  return dueSets(view, nowMs, lapses).flatMap(({ set, nodeId }) =>
     set.names.map((volume) => ({ volume, nodeId }))
   );
 }

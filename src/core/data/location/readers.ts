@@ -2,22 +2,11 @@
  * Recognizes tasks that only read other stacks' data, such as backup tools and file managers. Such
  * a reader does not own the data, so a backup or a restore of the data need not include or stop it.
  */
-import { nodeLevel } from "../../../model/levels.ts";
 import { servicesMounting } from "../../../model/relations.ts";
 import type { Task } from "../../../model/tasks/task.ts";
 import { commonMounts, dataMounts, isFolder, overlaps } from "../../../model/data/task_data.ts";
-import { COVER_LEVEL } from "../../../model/data/uncovered.ts";
 import type { View } from "../../../model/view.ts";
 import { STACK_LABEL } from "./task_data.ts";
-
-/**
- * Whether a job on this node can ignore tasks that only read the data, and leave them running. An
- * older node gives restored data a new folder, and so waits for the readers to stop.
- */
-export function canLeaveReadersRunning(view: View, nodeId: string): boolean {
-  const node = view.get("node", nodeId);
-  return node !== undefined && nodeLevel(node, "volumes") >= COVER_LEVEL;
-}
 
 /**
  * Whether the data belongs to other stacks than the task's. Data belongs to the stacks whose
@@ -42,9 +31,9 @@ export function isOutsider(view: View, task: Task, name: string): boolean {
  * a global service has its own.
  */
 export const readsEverywhere = (view: View, task: Task, name: string): boolean =>
-  task.Slot === undefined && isFolder(name) && isOutsideReader(view, task, name, task.NodeID ?? "");
+  task.Slot === undefined && isFolder(name) && isOutsideReader(view, task, name);
 
-/** Whether the task only reads another stack's data, so that jobs on this node can ignore it. */
-export const isOutsideReader = (view: View, task: Task, name: string, nodeId: string): boolean =>
+/** Whether the task only reads another stack's data, so that jobs can leave it running. */
+export const isOutsideReader = (view: View, task: Task, name: string): boolean =>
   !dataMounts(task).some((mount) => mount.writes && overlaps(mount.name, name)) &&
-  canLeaveReadersRunning(view, nodeId) && isOutsider(view, task, name);
+  isOutsider(view, task, name);

@@ -46,7 +46,7 @@ export function specOfSlot(view: View, service: ServiceSpec, slot: number | unde
   const { Name, TaskTemplate: template = {} } = service;
   const own = withReplicaVolumes(template, slot);
   if (own === template) return template;
-  // Up to 0.7.0, a replica had its data under the first replica's names, on another node.
+  // A replica that has data under the first replica's names, on another node, keeps those names.
   const hasCommonNames = namesByFleet(template)
     .some((name) => placeOfSlot(view.get("volume", name), `${Name}.${slot}`));
   return hasCommonNames ? template : own;

@@ -3,7 +3,6 @@
  * network storage, and so ties no slot to its node.
  */
 import { followsCompose } from "../../../model/stacks/compose_labels.ts";
-import { managerBelow } from "../../../model/levels.ts";
 import { isOfOtherProject, plainVolumes } from "../../../model/data/plain_volumes.ts";
 import { replicasOf, type Service } from "../../../model/services/service.ts";
 import { slotName, type Task } from "../../../model/tasks/task.ts";
@@ -94,13 +93,6 @@ function isRefusedAsForeign(task: Task, volume: Volume, place: VolumePlace): boo
   return isOfOtherProject(place, labels?.[STACK_LABEL]) && plainVolumes(labels).includes(volume.ID);
 }
 
-/**
- * Under Compose's rules, a slot needs its data even after its service was removed. The mark for
- * that is `Lasting`, which managers below level 3 do not know.
- */
-const hasLastingData = (view: View, service: Service | undefined): boolean =>
-  followsCompose(service?.Spec.Labels) && !managerBelow(view, "volumes", 3);
-
 /** What a use says about the task's service, so that it is known after the service is gone. */
 function marksOf(
   view: View,
@@ -111,7 +103,7 @@ function marksOf(
   const stack = task.ServiceAnnotations?.Labels?.[STACK_LABEL];
   return {
     ...(stack && { Stack: stack }),
-    ...(hasLastingData(view, service) && { Lasting: true }),
+    ...(followsCompose(service?.Spec.Labels) && { Lasting: true }),
     ...(declaresVolume(task.Spec, stack, name) && { Owns: true }),
     ...(namesByFleet(task.Spec).includes(name) && { Unnamed: true }),
   };

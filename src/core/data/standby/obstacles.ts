@@ -3,9 +3,7 @@ import { devicesOf } from "../../../model/access/host_access.ts";
 import { SAME_EVERYWHERE } from "../../../model/containers/bind_settings.ts";
 import { isListedAsShared } from "../../../model/data/shared_data.ts";
 import { type DataMount, dataMounts, isFolder, isInside } from "../../../model/data/task_data.ts";
-import { nodeLevel } from "../../../model/levels.ts";
 import { isAwaited, type Node, nodeName } from "../../../model/nodes/node.ts";
-import { STANDBY_LEVEL } from "../../../model/stacks/standby.ts";
 import type { StandbyObstacle } from "../../../model/stacks/standby_state.ts";
 import type { Task } from "../../../model/tasks/task.ts";
 import type { View } from "../../../model/view.ts";
@@ -21,14 +19,12 @@ export interface Load {
 }
 
 /**
- * Why the node can neither send nor receive a standby's copies: its version of fleet is too old, or
+ * Why the node can neither send nor receive a standby's copies: it runs another version of fleet, or
  * it reports a problem such as a missing rsync. Empty if it can.
  */
 export function equipmentObstacles(node: Node, { names }: Load): StandbyObstacle[] {
   const Node = nodeName(node);
-  if (hasOtherVersion(node) || nodeLevel(node, "volumes") < STANDBY_LEVEL) {
-    return [{ Kind: "old-node", Node }];
-  }
+  if (hasOtherVersion(node)) return [{ Kind: "old-node", Node }];
   const Problem = node.Description?.Volumes?.Problem;
   return names.length > 0 && Problem !== undefined ? [{ Kind: "cannot-copy", Node, Problem }] : [];
 }

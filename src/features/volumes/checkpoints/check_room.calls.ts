@@ -3,23 +3,18 @@
  * itself checks again before it stops the app.
  */
 import { kindOf, messageOf } from "@/src/base/errors.ts";
-import { isBelowFloor } from "@/src/model/cluster/floor.ts";
 import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
 import { nodeName } from "@/src/model/nodes/node.ts";
 import type { CheckpointShare } from "./checkpoint.model.ts";
 import { CHECKPOINT_CALLS } from "./checkpoint_calls.model.ts";
 
-/**
- * Returns a warning for each node that lacks room or has not answered. Nodes that are too old for
- * the call are skipped.
- */
+/** Returns a warning for each node that lacks room or has not answered. */
 export async function checkCheckpointRoom(
   link: NodeLink,
   { stack, shares }: { readonly stack: string; readonly shares: readonly CheckpointShare[] },
   signal: AbortSignal,
 ): Promise<string[]> {
-  const capable = shares.filter((share) => !isBelowFloor(share.node));
-  const warnings = await Promise.all(capable.map((share) => askNode(link, stack, share, signal)));
+  const warnings = await Promise.all(shares.map((share) => askNode(link, stack, share, signal)));
   return warnings.filter((warning) => warning !== undefined);
 }
 

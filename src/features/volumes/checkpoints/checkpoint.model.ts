@@ -13,10 +13,9 @@ export type CheckpointRequest = Infer<typeof CheckpointRequest>;
  * - `copy`: copies the data while tasks still use it.
  * - `finish`: completes the copy after the tasks have stopped.
  * - `check`: checks that the checkpoint could be put back.
- * - `restore`: puts it back in one call. Only leaders of older releases ask for this.
  * - `drop`: deletes the checkpoint.
  */
-export const CHECKPOINT_STEPS = ["copy", "finish", "check", "restore", "drop"] as const;
+export const CHECKPOINT_STEPS = ["copy", "finish", "check", "drop"] as const;
 
 /** A node, with the names of its volumes and folders that a checkpoint covers. */
 export interface CheckpointShare {

@@ -1,10 +1,9 @@
 /** Decides which of a stack's data a checkpoint saves, and why it lacks the rest (`uncovered`). */
 import { slotsWithDataOn } from "@/src/core/data/location/places.ts";
-import { canLeaveReadersRunning } from "@/src/core/data/location/readers.ts";
 import { liesIn } from "@/src/core/data/location/real_paths.ts";
 import { serviceOfSlot } from "@/src/core/data/location/task_data.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
-import { type DataMount, isFolder, overlaps } from "@/src/model/data/task_data.ts";
+import { isFolder } from "@/src/model/data/task_data.ts";
 import type { Uncovered } from "@/src/model/data/uncovered.ts";
 import type { View } from "@/src/model/view.ts";
 import { droppedDatasets, stackOf } from "../inventory/core/stack_data.ts";
@@ -83,20 +82,11 @@ function sharedWithOtherStacks(view: View, stack: string, parts: readonly Locati
  */
 function keepsDataIn(view: View, spec: ServiceSpec, part: Location): boolean {
   return mountsOf(spec).some((mount) => {
-    if (!canLeaveReadersRunning(view, part.NodeID)) return blocksOlderNode(spec, mount, part);
     if (!mount.writes || !liesIn(view, mount.name, part.Name, part.NodeID)) return false;
     const nodeIds = nodesWithDataOf(view, spec, mount.name);
     // A service whose data is on no node yet may still come to the part's node.
     return nodeIds.length === 0 || nodeIds.includes(part.NodeID);
   });
-}
-
-/**
- * An older node restores data only when all of its users have stopped. So readers count too, except
- * those of global services.
- */
-function blocksOlderNode(spec: ServiceSpec, mount: DataMount, part: Location): boolean {
-  return (mount.writes || !spec.Mode?.Global) && overlaps(mount.name, part.Name);
 }
 
 /** The nodes on which the service's slots have their current data `name`. */

@@ -16,7 +16,7 @@ export const Content = obj({
   ...Lineage.entries,
   bytes: opt(uint),
   files: opt(uint),
-  /** The share of `bytes` and `files` that is logs which databases recycle. Since 0.7.0. */
+  /** The share of `bytes` and `files` that is logs which databases recycle. */
   logBytes: opt(uint),
   logFiles: opt(uint),
   /** The creation time of the data's folder. */

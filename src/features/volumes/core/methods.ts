@@ -45,7 +45,7 @@ interface Methods {
       volumes: readonly string[];
       /**
        * The details of all the node's volumes, and of the `folders` that it was asked about. Absent
-       * for a node below `DATA_LEVEL`, which can only list names.
+       * if only the names are known, as from a heartbeat.
        */
       exact?: { data: readonly NodeData[]; folders: readonly string[] };
       /** If true, the report only adds to what is known: data that it omits is not missing. */

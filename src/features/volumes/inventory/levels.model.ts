@@ -2,6 +2,3 @@
 
 /** From this level of the feature `volumes` on, a node keeps the last backup before a loss. */
 export const LOSS_LEVEL = 4;
-
-/** The level of `volumes` at which nodes check their data, and managers store the results. */
-export const DATA_CHECK_LEVEL = 3;

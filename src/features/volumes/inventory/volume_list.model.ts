@@ -28,7 +28,7 @@ export interface ListedVolume {
   readonly Slots?: readonly string[];
   /** For a folder: the slots whose data it is, also those of removed services. */
   readonly UsedBy?: readonly string[];
-  /** The `Slots` that never start without this data. Older managers leave it out. */
+  /** The `Slots` that never start without this data. */
   readonly Staying?: readonly string[];
   /** The `Slots` of stopped services. */
   readonly Stopped?: readonly string[];

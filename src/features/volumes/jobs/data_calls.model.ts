@@ -14,9 +14,6 @@ import { Stranger } from "@/src/model/data/stranger.ts";
 import { isDataName } from "@/src/model/data/task_data.ts";
 import { NodeData } from "@/src/model/data/volume.ts";
 
-/** From this level on, nodes send each other patches, and no longer run rsync. */
-export const PATCH_LEVEL = 7;
-
 export const DataName = textThat(isDataName, "is neither a volume name nor a folder for data");
 /** A time in ISO form. The check is strict, because the node makes it a part of a path. */
 export const Time = textThat((text) => /^[\d:.TZ-]{24}$/.test(text), "is no time");
@@ -60,7 +57,7 @@ const quiet = oneOf(["use", "freeze", "unused"]);
 const store = oneOf(["incoming", "copies"]);
 /** What one node needs to connect to another for a transfer. */
 const ticket = { port: int, ticket: str, certificate: str };
-const source = { ...ticket, store, address: str, first: flag };
+const source = { ...ticket, store, address: str };
 
 /** One hung node must not delay the work on other nodes for ever. */
 const timeoutMs = 15 * 60_000;
@@ -92,15 +89,6 @@ export const DATA_CALLS = callTable("volumes", {
     args: obj({ image: str, auth: opt(str) }),
     answer: noAnswer,
   },
-  /** Puts received data, or a standby copy, in the place of the volume. */
-  "volume-adopt": {
-    level: 1,
-    timeoutMs,
-    args: obj({ name, store, labels: maybe(labels, {}), at: opt(str) }),
-    answer: noAnswer,
-  },
-  /** Flushes the data to the disk. */
-  "volume-flush": { level: 1, timeoutMs, args: obj({ name }), answer: noAnswer },
   /**
    * Deletes received data, or a standby copy. `last` says that it may be the last copy of its data,
    * so it is set aside instead.
@@ -116,20 +104,17 @@ export const DATA_CALLS = callTable("volumes", {
     args: obj({ name, afterTasks: opt(bool) }),
     answer: noAnswer,
   },
-  /** Deletes old data that the node has set aside. */
-  "volume-clear": { level: 1, timeoutMs: UNLIMITED, args: noArgs, answer: noAnswer },
 
   /** Describes all named volumes, and these folders and anonymous volumes. */
   "data": { level: 2, timeoutMs, args: obj({ folders: texts }), answer: list(NodeData) },
   /**
    * Lets another node fetch the data once, with the ticket in the answer. `strangers` are the
-   * containers that use the data and are no tasks. With `to`, the id of the other node, it sends a
-   * patch. Both nodes need {@link PATCH_LEVEL} for that.
+   * containers that use the data and are no tasks. `to` is the id of the other node.
    */
   "data-offer": {
     level: 2,
     timeoutMs,
-    args: obj({ names, quiet, to: opt(str) }),
+    args: obj({ names, quiet, to: str }),
     answer: obj({ ...ticket, sizes: list(int), strangers: list(str) }),
     isVerbatim: true,
   },
@@ -137,8 +122,7 @@ export const DATA_CALLS = callTable("volumes", {
    * Fetches offered data from the node at `address`. A transfer repeats this call, and only the
    * last one has `at`, the time of the data, and `from`, the source's id. `continues` says that the
    * node's standby copy is an older state of this data, and `isSpare` that it may be deleted.
-   * From level 7 on, the last call of a standby copy answers with the data that the copy has
-   * `Lost`.
+   * A standby copy answers with the data that it has `Lost`.
    */
   "data-fetch": {
     level: 2,
@@ -148,21 +132,20 @@ export const DATA_CALLS = callTable("volumes", {
       parts: list(obj({ name, continues: bool, isSpare: bool })),
       at: opt(str),
       from: maybe(str, ""),
-      isPatch: opt(bool),
     }),
     answer: obj({
       Bytes: int,
       Labels: list(labels),
-      PauseMs: opt(int),
+      PauseMs: int,
       Lost: opt(CopyLosses),
       /** The data's sizes, the time from `at` to the copied moment, and the busier node's work. */
-      Patch: opt(obj({ Sizes: list(int), AfterMs: int, WorkMs: int })),
+      Patch: obj({ Sizes: list(int), AfterMs: int, WorkMs: int }),
     }),
   },
   /**
    * Tells the source that the move with the id `move` has sent all this data, which allows
-   * `data-leave`. `inProject` has the names inside a project's folder. From level 5 on, the text
-   * files among them stay where they are.
+   * `data-leave`. `inProject` has the names inside a project's folder. The text files among them
+   * stay where they are.
    */
   "data-sent": {
     level: 2,

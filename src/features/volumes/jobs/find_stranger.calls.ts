@@ -3,7 +3,6 @@
  * move or failover can replace that data.
  */
 import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
-import { knowsCall } from "@/src/model/calls/node_call.ts";
 import type { View } from "@/src/model/view.ts";
 import { DATA_CALLS } from "./data_calls.model.ts";
 
@@ -38,6 +37,5 @@ export async function isDataBlocked(
 
 async function askNode(link: Link, { nodeId, names }: DataOnNode, signal: AbortSignal) {
   const call = DATA_CALLS["data-stranger"];
-  if (!knowsCall(link.store.get("node", nodeId), call)) return undefined;
   return await callNode(link, nodeId, call, { names }, { signal }).catch(() => undefined);
 }

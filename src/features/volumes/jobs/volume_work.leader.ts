@@ -8,8 +8,7 @@ import type { CopyLosses } from "@/src/model/data/data_loss.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import { tunnelAddressOf } from "@/src/model/networks/tunnel_plan.ts";
 import type { Leader } from "@/src/roles/manager/cluster_work.ts";
-import { nodeLevel } from "@/src/model/levels.ts";
-import { DATA_CALLS, PATCH_LEVEL } from "./data_calls.model.ts";
+import { DATA_CALLS } from "./data_calls.model.ts";
 import type { Job } from "@/src/model/job.ts";
 
 export interface LeaderVolumesOptions
@@ -40,42 +39,33 @@ export class VolumeWork {
     return timeMs(store.get("volume", name)?.UpdatedAt) || clock.now();
   }
 
-  /** Whether a pass between these nodes is a patch. */
-  canPatch(...nodeIds: readonly string[]): boolean {
-    return nodeIds.every((id) => {
-      const node = this.options.store.get("node", id);
-      return node !== undefined && nodeLevel(node, "volumes") >= PATCH_LEVEL;
-    });
-  }
-
   /**
    * Runs one pass over several volumes and folders. A pass with `at` is the last one: it is of one
    * moment, and ends with the data on the target's disk.
    * @throws FleetError unavailable, conflict
    */
   async pass(
-    { names, from, to, store, quiet, first = false, at }: Pass,
+    { names, from, to, store, quiet, at }: Pass,
     signal: AbortSignal,
     onBytes: (bytes: number, total: number) => void = () => {},
   ): Promise<Passed> {
-    const isPatch = this.canPatch(from, to);
     // The source offers the data under a ticket, and the target fetches it from there.
     const { sizes, strangers, ...ticket } = await callNode(
       this.options,
       from,
       DATA_CALLS["data-offer"],
-      { names, quiet, ...(isPatch && { to }) },
+      { names, quiet, to },
       { signal },
     );
     const total = sizes.reduce((sum, bytes) => sum + bytes, 0);
     const parts = names.map((name) => ({ name, ...this.#heldCopy(name, from, to) }));
     const last = at === undefined ? {} : { at, from };
-    const query = { parts, store, first, address: this.#addressOf(from), ...ticket, ...last };
-    const { Bytes, Labels, PauseMs = 0, Lost = [], Patch } = await callNode(
+    const query = { parts, store, address: this.#addressOf(from), ...ticket, ...last };
+    const { Bytes, Labels, PauseMs, Lost = [], Patch } = await callNode(
       this.options,
       to,
       DATA_CALLS["data-fetch"],
-      { ...query, ...(isPatch && { isPatch }) },
+      query,
       {
         signal,
         onProgress: ({ Bytes = 0 }) => onBytes(Bytes, total),
@@ -83,12 +73,12 @@ export class VolumeWork {
     );
     return {
       bytes: Bytes,
-      sizes: Patch?.Sizes ?? sizes,
+      sizes: Patch.Sizes,
       labels: Labels,
       strangers,
       pauseMs: PauseMs,
-      afterMs: Patch?.AfterMs ?? 0,
-      workMs: Patch?.WorkMs ?? 0,
+      afterMs: Patch.AfterMs,
+      workMs: Patch.WorkMs,
       lost: Lost,
     };
   }
@@ -126,21 +116,19 @@ interface Pass {
   readonly store: "incoming" | "copies";
   /** Whether the data's containers keep running, are paused, or must have stopped. */
   readonly quiet: "use" | "freeze" | "unused";
-  /** Set for the first pass of a standby copy, which clears the remains of earlier attempts. */
-  readonly first?: boolean;
   /** The time of the data. Only the last pass has it. */
   readonly at?: string;
 }
 
 /**
  * The result of a pass. `bytes` counts what was sent. `sizes` and `labels` describe each volume or
- * folder, in the order of the names. The last pass of rsync has no sizes.
+ * folder, in the order of the names.
  */
 export interface Passed {
   readonly bytes: number;
-  /** How long containers were frozen; 0 with a node of 0.4.0. */
+  /** How long containers were frozen. */
   readonly pauseMs: number;
-  /** Of a patch: how much later than `at` its moment was, and how long the busier node worked. */
+  /** How much later than `at` its moment was, and how long the busier node worked. */
   readonly afterMs: number;
   readonly workMs: number;
   readonly sizes: readonly number[];

@@ -15,11 +15,7 @@ const MAX_LINES = 20;
 const titleOf = ({ Name }: Pick<ListedVolume, "Name">): string => dataTitle(Name);
 
 /** The slots that need the data. */
-export function slotsOf(row: ListedVolume): readonly string[] {
-  if (row.Slots) return row.Slots;
-  // Older managers only list running tasks. `Fixed` data is that of a service on every node.
-  return row.Fixed ? [] : row.Tasks;
-}
+export const slotsOf = (row: ListedVolume): readonly string[] => row.Slots ?? [];
 
 /** Whether only replicas that were scaled away have used the data. */
 export const isOfScaledAwayReplicas = (row: ListedVolume): boolean =>
@@ -107,11 +103,10 @@ function fates(row: ListedVolume, parting: Parting, nowMs: number): string {
 
 /**
  * What one slot does without the node. `Staying` lists the slots that never start without this
- * data, and older managers leave it out. `TakeOver` is the standby copy that a failover would use.
+ * data. `TakeOver` is the standby copy that a failover would use.
  */
 function fateOf(row: ListedVolume, slot: string, parting: Parting, nowMs: number): string {
-  const { Staying, TakeOver: copy, CopyPlan } = row;
-  if (!Staying) return "will not have it on another node";
+  const { Staying = [], TakeOver: copy, CopyPlan } = row;
   const when = startCondition(row, slot);
   if (!Staying.includes(slot)) return `will start empty on another node${when}`;
   // A drained node still has the data, so there is no failover.

@@ -41,7 +41,7 @@ export function listVolumes(view: View, nowMs = 0): ListedVolume[] {
 
 /**
  * A volume with `o=bind` is only another name of a folder, so the list shows just that folder. The
- * exception is a volume that has got its own schedule of copies or backups under fleet 0.2.0.
+ * exception is a volume that has its own schedule of copies or backups.
  */
 function isListedAsFolder(view: View, volume: Volume, bound: ReadonlyMap<string, string>): boolean {
   if (volume.CopyPlan ?? volume.BackupPlan?.Schedule) return false;

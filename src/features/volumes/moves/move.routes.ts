@@ -8,7 +8,6 @@ import { dataNameOf } from "../inventory/handlers/data_name.ts";
 import { ensureReported } from "../inventory/handlers/refresh_records.ts";
 import { type Route, route } from "@/src/api/routes/route.ts";
 import { projectData, projectOfData } from "@/src/core/data/location/project_data.ts";
-import { checkFloor } from "@/src/model/cluster/floor.ts";
 import { rehearseMove, rehearseVolumeMove } from "./core/move_rehearsal.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import {
@@ -89,7 +88,6 @@ export const moveRoutes: readonly Route[] = [
   route("POST /fleet/stacks/:stack/cancel-move", "Cancel a stack's move", {
     dashboard: "operator",
     async serve(c, { backend }) {
-      await backend.read((view) => checkFloor(view, "the data of whole stacks"));
       await backend.call("stack.cancel-move", { name: stackIn(c) }, c.req.raw.signal);
       return c.body(null, 204);
     },

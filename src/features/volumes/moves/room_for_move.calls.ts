@@ -3,14 +3,13 @@
  * again before tasks stop.
  */
 import { messageOf } from "@/src/base/errors.ts";
-import { isBelowFloor } from "@/src/model/cluster/floor.ts";
 import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
 import { type Node, nodeName } from "@/src/model/nodes/node.ts";
 import { DATA_CALLS } from "../jobs/data_calls.model.ts";
 import type { DataOnNode } from "../jobs/stack_data.model.ts";
 
 /**
- * The reasons why the `target` cannot take this data. Empty if it has room, or is too old to tell.
+ * The reasons why the `target` cannot take this data. Empty if it has room.
  * Sizes that take too long to measure count as 0.
  */
 export async function roomForMove(
@@ -19,7 +18,7 @@ export async function roomForMove(
   target: Node,
   signal: AbortSignal,
 ): Promise<string[]> {
-  if (data.length === 0 || isBelowFloor(target)) return [];
+  if (data.length === 0) return [];
   const partsByNode = Map.groupBy(data, (part) => part.NodeID);
   const sizes = await Promise.all(
     [...partsByNode].map(([nodeId, parts]) =>

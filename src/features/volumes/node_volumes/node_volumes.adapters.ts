@@ -10,15 +10,13 @@ import { expireAside } from "../set_aside/adapters/entries.ts";
 import { noteLastPass } from "../set_aside/adapters/sent_notes.ts";
 import { type Ticket, TransferListener } from "../transfer/adapters/transfer_listener.ts";
 import { EngineVolumes, type LocalVolume } from "../inventory/adapters/engine_volumes.ts";
-import { emptyFolder, flush, mayHaveData, sizeOf } from "../disks/adapters/folders.ts";
+import { emptyFolder, mayHaveData, sizeOf } from "../disks/adapters/folders.ts";
 import { FrozenContainers } from "../freeze/adapters/frozen_containers.ts";
 import { LoneSqliteFiles } from "../freeze/adapters/lone_sqlite_files.ts";
 import { type HostWrite, hostWrites } from "../replace/adapters/host_writers.ts";
-import { Listings } from "../freeze/adapters/unchanged_files.ts";
 import { LocalData } from "../inventory/adapters/local_data.ts";
 import { ReceivedData } from "../receive/adapters/received_data.ts";
 import { SIZE_TIMEOUT_MS } from "../receive/adapters/leftover_data.ts";
-import { sendData } from "../transfer/adapters/send_data.ts";
 import type { Quietly } from "../patch/adapters/agent/hold.ts";
 import type { PatchSender } from "../patch/adapters/agent/patch_sender.ts";
 import { ConsistentReads, type Quiet, stillUsed } from "../freeze/adapters/consistent_reads.ts";
@@ -45,8 +43,6 @@ export class NodeVolumes {
   readonly #api: EngineApi;
   readonly #frozen: FrozenContainers;
   readonly #reads: ConsistentReads;
-  /** The file lists of earlier transfers, by which the next one finds what has changed. */
-  readonly #listings = new Listings();
 
   constructor(engine: EngineApi, dataDir: string, logger: Logger) {
     this.#api = engine;
@@ -129,25 +125,23 @@ export class NodeVolumes {
    * Lets another node fetch these volumes and folders once, with the ticket in the result. `sizes`
    * has the bytes of each name in `use` mode, and is empty otherwise. `strangers` has the names of
    * the containers without a service that use the data.
-   * @param patch set if the other node takes a patch
    * @throws FleetError not-found, conflict, invalid
    */
   async offerAll(
     names: readonly string[],
     quiet: Quiet,
+    patch: PatchOffer,
     signal: AbortSignal,
-    patch?: PatchOffer,
   ): Promise<Ticket & { sizes: number[]; strangers: string[] }> {
     const data = await Promise.all(names.map((name) => this.data.find(name, signal)));
     const users = await this.data.users(data, signal);
     if (quiet === "unused" && users.length > 0) throw stillUsed(names);
-    const isLive = quiet === "use";
     const sizes: number[] = [];
-    if (isLive) {
+    if (quiet === "use") {
       for (const { folder } of data) sizes.push(await sizeOf(folder, signal) ?? 0);
     }
     const quietly: Quietly = async (work, open) => {
-      await patch?.checkSource(open);
+      await patch.checkSource(open);
       await this.readAll(names, quiet, async (folders, limit) => {
         if (folders.every((folder, i) => folder === data[i]!.folder)) return await work(limit);
         throw new FleetError("unavailable", "the data got another path meanwhile: try again");
@@ -158,11 +152,8 @@ export class NodeVolumes {
       for (const [i, name] of names.entries()) await noteLastPass(own, name, data[i]!.folder);
     }
     const parts = data.map(({ folder, labels }) => ({ path: folder, labels }));
-    const { listener } = this;
-    const ticket = await listener.admit((connection) =>
-      patch
-        ? patch.sender.send(connection, { to: patch.to, own, parts, quiet, quietly })
-        : sendData(connection, { listener, listings: this.#listings, data, isLive, quietly })
+    const ticket = await this.listener.admit((connection) =>
+      patch.sender.send(connection, { to: patch.to, own, parts, quiet, quietly })
     );
     const strangers = users.filter(({ isTask }) => !isTask).map(({ name }) => name);
     return { ...ticket, sizes, strangers };
@@ -248,11 +239,6 @@ export class NodeVolumes {
   /** Adds labels to a volume, unless a container other than an ended task refers to it. */
   label(name: string, add: LocalVolume["labels"]): Promise<void> {
     return relabel(this.#api, name, { add, removesTasks: true });
-  }
-
-  /** Flushes the volume's data to disk. */
-  async flush(name: string, signal: AbortSignal): Promise<void> {
-    await flush((await this.data.find(name, signal)).folder);
   }
 
   /**

@@ -10,6 +10,9 @@ import { writeNote } from "../disks/adapters/own_folder.ts";
 import { beginMove, type FetchAll } from "../receive/adapters/receive_requests.ts";
 import { checkSpace } from "../receive/adapters/space.ts";
 import { treeSource } from "../replace/adapters/tree_source.ts";
+import { adopt } from "@/tests/support/received_data.ts";
+import { PatchPair } from "@/tests/support/patch_pair.ts";
+import { dirname } from "node:path";
 
 const withMounts = needing("mount rights", "rsync");
 const withRsync = needing("rsync");
@@ -88,29 +91,30 @@ async function send(
   store: FetchAll["store"],
   part: Omit<FetchAll["parts"][number], "name">,
 ): Promise<void> {
-  const ticket = await source.offerAll(["data"], "unused", never());
-  const last = { at: new Date().toISOString(), from: "source" };
-  const request = {
-    parts: [{ name: "data", ...part }],
-    store,
-    address: "127.0.0.1",
-    ticket,
-    first: true,
-    last,
-  };
-  await target.received.fetcher.fetchAll(request, () => {}, never());
+  const own = await target.engine.ownFolder(never());
+  const nodes = { source, target };
+  await using pair = new PatchPair({ source: "", target: dirname(own), nodes });
+  const quiet = store === "copies" ? "freeze" : "unused";
+  await pair.patch(["data"], quiet, {}, { parts: [{ name: "data", ...part }] });
 }
 
-/** Fetches the volume `data` from a source that `work` writes. */
-const fetch = (node: NodeVolumes, work: (folder: string, signal: AbortSignal) => Promise<void>) => {
-  const origins = new Map([["data", { from: "/_data" }]]);
-  const source = treeSource({ origins, isMovable: false, lacks: () => new Error("no data") });
-  return node.received.fetcher.fill(
-    "data",
-    { ...source, write: (_, root, signal) => work(root, signal) },
-    never(),
-  );
-};
+/** Restores the volume `data` from a tree with this text. `before` runs ahead of each fetch. */
+async function restore(
+  node: NodeVolumes,
+  text: string,
+  before: (signal: AbortSignal) => Promise<void> = () => Promise.resolve(),
+): Promise<void> {
+  const from = `${await node.engine.rootFolder(never())}/saved-${text}`;
+  await fill(from, text);
+  const origins = new Map([["data", { from }]]);
+  const tree = treeSource({ origins, isMovable: false, lacks: () => new Error("no data") });
+  const write: typeof tree.write = async (paths, root, signal) => {
+    await before(signal);
+    await tree.write(paths, root, signal);
+  };
+  const job = { at: new Date().toISOString(), names: ["data"], source: () => ({ ...tree, write }) };
+  await node.received.restore("replace", job, never());
+}
 
 Deno.test("received data replaces a volume's data as a whole, and the old data is set aside", async () => {
   await withNode(async (node, root, engine) => {
@@ -118,11 +122,11 @@ Deno.test("received data replaces a volume's data as a whole, and the old data i
     await fill(`${root}/fleet-volumes/incoming/data/next`, "new");
     engine.users = ["data"];
     await assert.rejects(
-      node.received.adopt("data", "incoming", {}, never()),
+      adopt(node, "data", "incoming"),
       /a container uses volume data/,
     );
     engine.users = [];
-    await node.received.adopt("data", "incoming", {}, never());
+    await adopt(node, "data", "incoming");
     assert.equal(await Deno.readTextFile(`${root}/volumes/data/_data/file`), "new");
     const [aside] = await node.received.aside(never());
     assert.match(aside!.id, /^data@20/);
@@ -131,7 +135,7 @@ Deno.test("received data replaces a volume's data as a whole, and the old data i
       "old",
     );
     // A leader that missed the result sends the request again.
-    await node.received.adopt("data", "incoming", {}, never());
+    await adopt(node, "data", "incoming");
     assert.equal((await node.received.aside(never())).length, 1);
     assert.deepEqual(await node.received.removeAside(never()), []);
     await node.received.removeAside(never(), [aside!.id]);
@@ -150,12 +154,12 @@ Deno.test("a new copy replaces the one before, and can become the volume's data"
       facts: { at: new Date().toISOString() },
     }]);
     assert.equal(await Deno.readTextFile(`${directory}/current/file`), "second");
-    await node.received.adopt("data", "copies", {}, never());
+    await adopt(node, "data", "copies");
     assert.equal(await Deno.readTextFile(`${root}/volumes/data/_data/file`), "second");
     // Calling `adopt` again succeeds, but adopting data that never arrived fails.
-    await node.received.adopt("data", "copies", {}, never());
+    await adopt(node, "data", "copies");
     await assert.rejects(
-      node.received.adopt("other", "copies", {}, never()),
+      adopt(node, "other", "copies"),
       /has received no data/,
     );
   });
@@ -205,23 +209,11 @@ Deno.test("a list of the volumes with data asks only for the users of empty volu
   });
 });
 
-Deno.test("a failed restore leaves nothing on the disk, and one that was lost is an error", async () => {
+Deno.test("a failed restore leaves nothing on the disk, and the data as it was", async () => {
   await withNode(async (node, root) => {
-    const restore = (work: (folder: string) => Promise<void>) => fetch(node, work);
-    await restore((folder) => fill(`${folder}/_data`, "first"));
-    await node.received.adopt("data", "incoming", {}, never());
-    const full = async (folder: string) => {
-      await fill(`${folder}/_data`, "half");
-      throw new Error("no space left on device");
-    };
-    await assert.rejects(restore(full), /no space left/);
-    assert.deepEqual(namesIn(`${root}/fleet-volumes/incoming`), ["data@separate"]);
-    await restore((folder) => fill(`${folder}/_data`, "second"));
-    await node.received.removeAside(never());
-    await assert.rejects(
-      node.received.adopt("data", "incoming", {}, never()),
-      /has received no data/,
-    );
+    await restore(node, "first");
+    await assert.rejects(restore(node, "second", () => Promise.reject(new Error("cut"))), /cut/);
+    assert.deepEqual(namesIn(`${root}/fleet-volumes/replacing`), []);
     assert.equal(await Deno.readTextFile(`${root}/volumes/data/_data/file`), "first");
   });
 });
@@ -249,7 +241,7 @@ Deno.test("what a killed agent was receiving is listed, and can be removed", asy
 Deno.test("a new leader's request ends the one of the lost leader, and continues its work", async () => {
   await withNode(async (node, root) => {
     const begun = Promise.withResolvers<void>();
-    const old = fetch(node, async (_, signal) => {
+    const old = restore(node, "old", async (signal) => {
       const stopped = Promise.withResolvers<never>();
       signal.addEventListener("abort", () => stopped.reject(signal.reason), { once: true });
       begun.resolve();
@@ -257,9 +249,8 @@ Deno.test("a new leader's request ends the one of the lost leader, and continues
     });
     old.catch(() => {});
     await begun.promise;
-    await fetch(node, (folder) => fill(`${folder}/_data`, "new"));
+    await restore(node, "new");
     await assert.rejects(old, /another request continues this work/);
-    await node.received.adopt("data", "incoming", {}, never());
     assert.equal(await Deno.readTextFile(`${root}/volumes/data/_data/file`), "new");
   });
 });
@@ -297,8 +288,7 @@ Deno.test("a restore keeps the copy on its node, which may be the newest data of
   await withNode(async (node, root) => {
     await fill(`${root}/volumes/data/_data`, "empty start");
     await fill(`${root}/fleet-volumes/copies/data/current`, "five minutes old");
-    await fetch(node, (folder) => fill(`${folder}/_data`, "last night"));
-    await node.received.adopt("data", "incoming", {}, never());
+    await restore(node, "last night");
     assert.equal(await Deno.readTextFile(`${root}/volumes/data/_data/file`), "last night");
     assert.deepEqual(textsAside(root), ["empty start", "five minutes old"]);
   });
@@ -311,7 +301,7 @@ withRsync.test("a move keeps the copy of other data on its target, and uses up o
       const move = async (continues: boolean) => {
         await fill(`${to}/fleet-volumes/copies/data/current`, continues ? "older" : "other");
         await send(source, target, "incoming", { continues });
-        await target.received.adopt("data", "incoming", {}, never());
+        await adopt(target, "data", "incoming");
       };
       await move(false);
       assert.deepEqual(textsAside(to), ["other"]);
@@ -343,7 +333,7 @@ withMounts.test("data that fills its new node's disk is removed there, and the m
       try {
         await fill(`${from}/volumes/data/_data`, "x".repeat(20_000_000));
         const fetching = send(source, target, "incoming", { continues: false });
-        await assert.rejects(fetching, { kind: "invalid", message: /^the disk is full/ });
+        await assert.rejects(fetching, { kind: "invalid", message: /make room on it$/ });
         assert.deepEqual(namesIn(`${small}/${namesIn(small)}`), []);
       } finally {
         await new Deno.Command("umount", { args: [small] }).output();
@@ -357,27 +347,42 @@ Deno.test("a volume's name cannot be mistaken for a note about another volume", 
     const names = ["data.adopted", "data", "data.separate"];
     await fill(`${root}/fleet-volumes/incoming/data.adopted/next`, "data.adopted");
     await assert.rejects(
-      node.received.adopt("data", "incoming", {}, never()),
+      adopt(node, "data", "incoming"),
       /has received no data/,
     );
     for (const name of names.slice(1)) {
       await fill(`${root}/fleet-volumes/incoming/${name}/next`, name);
     }
     for (const name of [names[1]!, names[0]!, names[2]!]) {
-      await node.received.adopt(name, "incoming", {}, never());
+      await adopt(node, name, "incoming");
       assert.equal(await Deno.readTextFile(`${root}/volumes/${name}/_data/file`), name);
     }
   });
 });
 
-Deno.test("a move that an older agent has finished can be confirmed again", async () => {
+Deno.test("a move whose receipt has a dot and no time can be confirmed again", async () => {
   await withNode(async (node, root) => {
     await Deno.mkdir(`${root}/fleet-volumes/incoming`, { recursive: true });
     await Deno.writeTextFile(`${root}/fleet-volumes/incoming/data.adopted`, "");
-    await node.received.adopt("data", "incoming", {}, never());
+    await adopt(node, "data", "incoming");
     assert.ok(!namesIn(`${root}/fleet-volumes/incoming`).includes("data.adopted"));
   });
 });
+
+Deno.test("at its start, a node takes up the trees and markers of a job that was cut off", () =>
+  withNode(async (node, root) => {
+    const own = `${root}/fleet-volumes`;
+    await fill(`${own}/copies/copied/old`, "the copy");
+    await fill(`${own}/copies/copied/before`, "half");
+    await fill(`${own}/incoming/moved/next`, "moved again");
+    await Deno.writeTextFile(`${own}/incoming/moved.adopted`, "");
+    await node.start();
+    assert.deepEqual(namesIn(`${own}/copies/copied`), ["current"]);
+    await adopt(node, "copied", "copies");
+    await adopt(node, "moved", "incoming");
+    assert.equal(await Deno.readTextFile(`${root}/volumes/copied/_data/file`), "the copy");
+    assert.equal(await Deno.readTextFile(`${root}/volumes/moved/_data/file`), "moved again");
+  }));
 
 Deno.test("a volume that cannot be examined does not count as empty", () =>
   withNode(async (node, root) => {

@@ -4,7 +4,6 @@
  */
 import { saveVolume } from "@/src/core/control/volume_places.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";
-import { checkManagersKnow } from "@/src/core/control/manager_versions.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
 import type { AsideData } from "@/src/model/data/volume.ts";
 
@@ -19,7 +18,6 @@ export function keptAside(entries: readonly AsideData[]): AsideData[] {
 
 /** Replaces the lists of set-aside data. All volumes change at once, so advice is never partial. */
 export function recordAside({ tx }: ControlContext, { lists }: ControlArgs<"volume.aside">): null {
-  checkManagersKnow(tx, "volumes", "set-aside data", 3);
   for (const { name, aside } of lists) {
     const stored = tx.get("volume", name);
     if (!stored) continue;

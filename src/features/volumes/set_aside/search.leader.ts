@@ -7,7 +7,6 @@ import { runPool } from "@/src/base/worker_pool.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import { waitsForLostData } from "@/src/model/data/data_waits.ts";
 import { canonical } from "@/src/model/json.ts";
-import { managerBelow } from "@/src/model/levels.ts";
 import type { Node } from "@/src/model/nodes/node.ts";
 import { dataNames } from "@/src/model/data/task_data.ts";
 import type { Applied, View } from "@/src/model/view.ts";
@@ -77,8 +76,6 @@ export class AsideSearch {
     // The volumes with a list from an earlier search. It is cleared if they are no longer lost.
     const recorded = [...store.all("volume")].filter(({ Aside }) => Aside).map(({ ID }) => ID);
     if (names.length + recorded.length === 0) return;
-    // A manager below level 3 would drop the lists from the records.
-    if (managerBelow(store, "volumes", 3)) return;
     const nodes = [...store.all("node")]
       .filter((node) => names.length > 0 && node.Status.State === "ready");
     const ask = (node: Node) => this.#ask(node, names, signal);

@@ -1,6 +1,5 @@
 /** Asks a node whether its standby copies fit the disks on which they would become data. */
 import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
-import { knowsCall } from "@/src/model/calls/node_call.ts";
 import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
 import { timeText } from "@/src/model/meta.ts";
 import { type Node, nodeName } from "@/src/model/nodes/node.ts";
@@ -19,7 +18,6 @@ export async function checkRoomForCopies(
   signal: AbortSignal,
 ): Promise<void> {
   const call = REPLACE_CALLS["data-replace"];
-  if (!knowsCall(node, call)) return;
   const parts = names.map((name) => ({ name }));
   const request = { at: timeText(nowMs), source: "copies", parts } as const;
   const args = { step: "plan", request } as const;

@@ -6,7 +6,6 @@ import { AssertionError } from "@/src/base/assert.ts";
 import { ownCommand } from "@/src/wiring/own_command.ts";
 import { helperStarter } from "../patch/adapters/agent/helper_process.ts";
 import { PatchSender } from "../patch/adapters/agent/patch_sender.ts";
-import type { FetchAll } from "../receive/adapters/receive_requests.ts";
 import { machineFamily, missingOf } from "@/src/base/installed.ts";
 import { installCommand, programsOf } from "@/src/base/programs.ts";
 import {
@@ -23,7 +22,6 @@ import { ServedPaths } from "../inventory/adapters/served_paths.ts";
 import { checkRoom, isRenamed, renameFolder } from "../moves/adapters/renamed_folders.ts";
 import { TcpWitnessListener } from "../standby/witness_listener.adapters.ts";
 import type { VolumeSupport } from "@/src/model/nodes/node.ts";
-import { DATA_LEVEL } from "@/src/model/data/volume.ts";
 import { PRUNE_CALLS } from "@/src/model/calls/prune_calls.ts";
 import type { Infer } from "@/src/model/json.ts";
 import { DATA_CALLS } from "../jobs/data_calls.model.ts";
@@ -42,6 +40,7 @@ import type { Sources } from "../request_sources.adapters.ts";
 import { replaceCalls } from "./replace_calls.ts";
 import { onFailedDisks } from "../disks/adapters/failed_disks.ts";
 import { isFolder } from "@/src/model/data/task_data.ts";
+import { VOLUME_SUPPORT } from "@/src/model/upgrade/levels.ts";
 
 const LIST_TIMEOUT_MS = 15_000;
 const EXPIRE_EVERY_MS = 60 * 60_000;
@@ -131,7 +130,7 @@ export class OwnVolumes {
     const missing = missingOf(programsOf("agent").filter(({ name }) => name === "rsync"));
     const StoppedCopies = this.#composeCopyGuard.stopped();
     const support = {
-      Level: DATA_LEVEL,
+      ...VOLUME_SUPPORT,
       ...(StoppedCopies.length > 0 && { StoppedCopies }),
     };
     if (missing.length === 0) return support;
@@ -226,8 +225,8 @@ export class OwnVolumes {
         await checkSource(signal);
         // `unused` marks the last pass of a move, for which the data's tasks must have stopped.
         if (quiet === "unused") this.guard.checkUnused(names);
-        const patch = to === undefined ? undefined : { sender: this.#patches, to, checkSource };
-        return await volumes.offerAll(names, quiet, signal, patch);
+        const patch = { sender: this.#patches, to, checkSource };
+        return await volumes.offerAll(names, quiet, patch, signal);
       },
       "data-fetch": (args, { signal, say }) => this.#fetch(args, say, signal),
       "data-sent": ({ names, move, at, inProject }, { signal }) =>
@@ -252,16 +251,12 @@ export class OwnVolumes {
         this.#tasks()?.fetchImage(image, auth, signal),
       "checkpoint": (args, { signal }) => this.#runCheckpointStep(args, signal),
       "checkpoint-room": (request, { signal }) => this.#checkpoints.checkRoom(request, signal),
-      "volume-adopt": ({ name, store, labels, at }, { signal }) =>
-        volumes.received.adopt(name, store, labels, signal, at),
-      "volume-flush": ({ name }, { signal }) => volumes.flush(name, signal),
       "volume-drop": ({ name, store, last }, { signal }) =>
         volumes.received.drop(name, store, signal, last),
       "volume-remove": async ({ name, afterTasks }, { signal }) => {
         if (afterTasks) await volumes.engine.untilTasksLeave(name, signal);
         await volumes.remove(name, signal);
       },
-      "volume-clear": (_, { signal }) => volumes.received.removeAside(signal),
     });
   }
 
@@ -274,20 +269,6 @@ export class OwnVolumes {
     // Only the last pass of a transfer has `at`, the time of the copied data.
     const last = at === undefined ? undefined : { at, from };
     const request = { ...rest, ticket: { port, ticket, certificate }, last };
-    if (request.isPatch) return await this.#fetchPatch(request, reportProgress, signal);
-    // The time for which the source has frozen its containers, if it has.
-    let PauseMs = 0;
-    const onPause = (ms: number) => {
-      PauseMs = ms;
-    };
-    const { result: { labels: Labels, lost }, Bytes } = await countingBytes(
-      reportProgress,
-      (onBytes) => this.volumes.received.fetcher.fetchAll(request, onBytes, signal, onPause),
-    );
-    return { Labels, Bytes, PauseMs, ...(lost.length > 0 && { Lost: lost }) };
-  }
-
-  async #fetchPatch(request: FetchAll, reportProgress: CallContext["say"], signal: AbortSignal) {
     const { fetcher } = this.volumes.received;
     const { result: { parts, pauseMs, afterMs, workMs, lost }, Bytes } = await countingBytes(
       reportProgress,

@@ -69,7 +69,6 @@ const ANSWERS: Readonly<Record<string, (request: Request) => unknown>> = {
   "data-adopted": ({ machine: { disk }, query, name }) =>
     disk.adopted.get(`incoming ${name}`) === query.get("at"),
   "data-leave": leave,
-  "volume-adopt": adopt,
   "data-replace": replace,
   "data-untouched": isUntouched,
   "data-tasks": writingTasks,
@@ -86,7 +85,6 @@ const ANSWERS: Readonly<Record<string, (request: Request) => unknown>> = {
   "data-aside": () => ({ Aside: [] }),
   "volume-sizes": () => ({ Aside: [] }),
   "volume-image": nothing,
-  "volume-flush": ({ machine, name }) => void dirOf(machine, name),
   "volume-drop": ({ machine: { disk }, name }) => void disk.copies.delete(name),
   "backup-read": async (request) => (await transferTime(request), ""),
   "backup-save": save,
@@ -207,7 +205,7 @@ async function fetchData(request: Request) {
   const source = world.machines.find(({ name }) => name === sender)!;
   for (const { name, continues } of parts) {
     disk.adopted.delete(`${store} ${name}`);
-    if (store === "copies" && query.get("first") === "true" && !continues) disk.copies.delete(name);
+    if (store === "copies" && !continues) disk.copies.delete(name);
   }
   await transferTime(request);
   if (!source.isReachable || !request.machine.isReachable) {
@@ -231,7 +229,8 @@ async function fetchData(request: Request) {
     } else disk.received.set(`${store} ${name}`, history);
   }
   const Lost = parts.flatMap(({ name }) => disk.losses.get(name) ?? []);
-  return { Bytes: 1, Labels: parts.map(() => ({})), Lost };
+  const Patch = { Sizes: parts.map(() => 1), AfterMs: 0, WorkMs: 0 };
+  return { Bytes: 1, Labels: parts.map(() => ({})), Lost, PauseMs: 0, Patch };
 }
 
 function noteSent({ machine: { disk }, query }: Request): void {
@@ -271,7 +270,7 @@ function adopt({ machine, query, name }: Request): void {
   disk.adopted.set(key, query.get("at") ?? "");
 }
 
-/** The simulated disks have room, so the steps are those of the older calls. */
+/** The simulated disks have room, so each name is fetched and then adopted. */
 async function replace(given: Request): Promise<PartResult[]> {
   const { step, request: { at, source, parts } } = decodeArgs(
     REPLACE_CALLS["data-replace"],

@@ -31,8 +31,7 @@ const ANSWERS: Readonly<Record<string, (machine: Machine, query: URLSearchParams
 };
 
 /** The calls that fail on a dead disk. */
-const ON_DATA =
-  /^(data-(offer|fetch|replace|fingerprint|leave)|volume-(flush|adopt)|backup-|checkpoint)/;
+const ON_DATA = /^(data-(offer|fetch|replace|fingerprint|leave)|backup-|checkpoint)/;
 
 export function answerOf(machine: Machine, address: string, signal: AbortSignal): HttpAnswer {
   const [call = "", rest = ""] = address.split("?");

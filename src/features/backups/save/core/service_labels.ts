@@ -13,7 +13,7 @@ import { tasksWith } from "@/src/features/volumes/inventory/core/volume_users.ts
  */
 const appTasks = (view: View, names: readonly string[], nodeId: string): Task[] =>
   names.flatMap((name) =>
-    tasksWith(view, nodeId, name).filter((task) => !isOutsideReader(view, task, name, nodeId))
+    tasksWith(view, nodeId, name).filter((task) => !isOutsideReader(view, task, name))
   );
 
 /**

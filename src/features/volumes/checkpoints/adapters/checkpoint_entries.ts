@@ -17,7 +17,7 @@ export interface Note extends AsideNote {
   readonly tree: string;
   /** Set if the file system can clone the data, so that the copy takes no room. */
   readonly clones: boolean;
-  /** The volumes and folders that lie inside this data. A note of 0.3.0 has no such list. */
+  /** The volumes and folders that lie inside this data. */
   readonly inner?: readonly string[];
 }
 

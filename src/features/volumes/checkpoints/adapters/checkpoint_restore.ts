@@ -98,7 +98,7 @@ export function findUnrestored(
 /** The entry of the data that contains `name`. */
 function entryAround(name: string, entries: ReadonlyMap<string, Entry>): Entry | undefined {
   for (const [outer, entry] of entries) {
-    // A note of 0.3.0 does not list the inner data. A folder then counts as inside if its path is.
+    // In a note without `inner`, a folder counts as inside if its path is.
     const containsName = entry.note.inner?.includes(name) ?? below(outer, name);
     if (containsName) return entry;
   }
@@ -170,7 +170,7 @@ async function readStamps(entry: Entry): Promise<HashSet> {
   try {
     return new HashSet(await Deno.readFile(stampsFileOf(entry)));
   } catch {
-    // A checkpoint of 0.4.0 has no such file, and a power cut can have cut the file short.
+    // The file can be missing, and a power cut can have cut it short.
     return new HashSet();
   }
 }

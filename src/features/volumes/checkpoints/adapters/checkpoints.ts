@@ -118,15 +118,6 @@ export class Checkpoints {
     return restoreStep(this.#volumes, step, request, signal);
   }
 
-  /**
-   * Puts the checkpoints back in one call, for a leader of a release before 0.4.0. Such a leader
-   * cannot give the consent to delete old data for which the disk has no room.
-   */
-  async restore({ names, at }: CheckpointRequest, signal: AbortSignal): Promise<void> {
-    const parts = names.map((name) => ({ name, version: at }));
-    await this.replace("replace", { at: new Date().toISOString(), parts }, signal);
-  }
-
   /** Deletes the checkpoints of an update that has not used them, or has restored them. */
   drop({ stack, names, at }: CheckpointRequest, caller: AbortSignal): Promise<void> {
     return this.#runAlone(stack, caller, async (ownFolder) => {

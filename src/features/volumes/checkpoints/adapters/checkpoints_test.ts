@@ -13,6 +13,11 @@ import { undoneNote } from "../../replace/model/old_data_words.ts";
 const { test } = needing("mount rights", "rsync", "mkfs.ext4", "mkfs.xfs");
 const { signal } = new AbortController();
 
+function undo(checkpoints: Checkpoints, { names, at }: { names: string[]; at: string }) {
+  const parts = names.map((name) => ({ name, version: at }));
+  return checkpoints.replace("replace", { at: new Date().toISOString(), parts }, signal);
+}
+
 /** With `fs`, the folder `disk` has a file system of its own. */
 async function node(fs?: "ext4" | "xfs") {
   const root = await Deno.makeTempDir({ dir: "/var/tmp", prefix: "checkpoints-" });
@@ -62,7 +67,7 @@ for (const [fs, restarts] of [[undefined, false], ["ext4", true], ["xfs", false]
     if (restarts) checkpoints = world.boot();
     await checkpoints.finish(wish(), signal);
     await sh("cd disk/data; echo migrated >a; rm -r sub");
-    for (const _ of ["once", "again"]) await world.boot().restore(wish(), signal);
+    for (const _ of ["once", "again"]) await undo(world.boot(), wish());
     assert.deepEqual(await world.list(), stopped);
     await checkpoints.drop(wish(), signal);
     const [failed, ...others] = aside();
@@ -116,7 +121,7 @@ test("a checkpoint comes back after the new version has filled the engine's disk
   await checkpoints.copy(wish(), signal);
   await checkpoints.finish(wish(), signal);
   await sh("cd disk/data; ! fallocate -l 1G table; sync -f .; cat /dev/zero >log || sync -f .");
-  await checkpoints.restore(wish(), signal);
+  await undo(checkpoints, wish());
   assert.deepEqual(await world.list(), before);
 });
 
@@ -132,7 +137,7 @@ test("a link that has become a folder leads no write out of the copy, and a sing
   await sh("cd disk/data; rm d; mkdir d; echo container >d/x");
   await checkpoints.finish(wish, signal);
   await sh("echo new >disk/file");
-  await checkpoints.restore(wish, signal);
+  await undo(checkpoints, wish);
   const texts = ["outside/x", "disk/data/d/x", "disk/file"].map((path) =>
     Deno.readTextFileSync(`${root}/${path}`)
   );

@@ -45,7 +45,7 @@ export class Mirrors {
     const hasHadClonePass = (part: Part, i: number) => part.clones && listed[i]!.base !== "";
     if (options.isLive && parts.every(hasHadClonePass)) return;
     // For each part, this finds what may differ from its copy, and can make a new listing.
-    const { differences } = await this.#listings.compare(listed, { ...options, mayWatch: true });
+    const differences = await this.#listings.compare(listed, options);
     // The copies change now, so their old listings no longer hold, even if this pass fails.
     for (const { to } of parts) this.forget(to);
     try {
@@ -95,8 +95,6 @@ async function mirror(
     tree: to,
     earlier,
     isNew: !exists(to),
-    // There is no older copy from which rsync could take files.
-    sharesFiles: false,
     isLast: !isLive,
     run,
     signal,

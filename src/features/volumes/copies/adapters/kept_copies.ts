@@ -64,12 +64,9 @@ export function lossesOf(copies: readonly { name: string; directory: string }[])
 export const landingOf = (directory: string): string =>
   readNote(`${directory}/landing`) ?? directory;
 
-/**
- * The tree of the current copy, or undefined if there is no copy. The tree is named `old` if an
- * older agent was killed while it replaced the copy.
- */
+/** The tree of the current copy, or undefined if there is no copy. */
 export const currentCopy = (directory: string): string | undefined =>
-  firstFolder(`${directory}/current`, `${directory}/old`);
+  firstFolder(`${directory}/current`);
 
 /** Like {@link currentCopy}, but undefined too if somebody has deleted all files of the copy. */
 export function presentCopy(directory: string): string | undefined {

@@ -51,7 +51,8 @@ interface JournalEntry {
 export async function keepCopies(own: string, copies: readonly ArrivedCopy[]): Promise<CopyLosses> {
   const losses = await findLosses(copies);
   const setsAside = losses.some((loss) => loss !== undefined);
-  for (const { directory } of copies) await removeStaleTrees(directory);
+  // `trash` is a former `previous` that a crash has left.
+  for (const { directory } of copies) await removeTree(`${directory}/trash`);
   await flush(own);
   const journal: JournalEntry[] = [];
   for (const [index, copy] of copies.entries()) {
@@ -66,16 +67,6 @@ export async function keepCopies(own: string, copies: readonly ArrivedCopy[]): P
   // The stamp comes last, because deleting a hard link changes the ctime of the file that stays.
   for (const { directory } of copies) await Deno.writeTextFile(stampOf(directory), "");
   return lossesOf(copies);
-}
-
-/**
- * Deletes the trees that earlier transfers have left. `trash` is a former `previous`, and `before`
- * a former `next` that a transfer has built anew. `old` stays while it is the only copy.
- */
-async function removeStaleTrees(directory: string): Promise<void> {
-  await removeTree(`${directory}/trash`);
-  await removeTree(`${directory}/before`);
-  if (exists(`${directory}/current`)) await removeTree(`${directory}/old`);
 }
 
 async function journalEntryOf(

@@ -10,6 +10,7 @@ import { keyOf } from "../../disks/adapters/own_folder.ts";
 import { listAside } from "../../set_aside/adapters/entries.ts";
 import { leftoverSource } from "../../receive/adapters/leftover_source.ts";
 import { keepCopies } from "./rotate_copies.ts";
+import { adopt } from "@/tests/support/received_data.ts";
 
 const withRsync = needing("rsync");
 const { signal } = new AbortController();
@@ -192,7 +193,7 @@ test("a move separates the set-aside copy too", async (standby) => {
   await standby.sh(
     `mkdir -p ${incoming}; cp -al ${standby.directory("other")}/current ${incoming}/next`,
   );
-  await standby.node.received.adopt(standby.name("other"), "incoming", {}, signal);
+  await adopt(standby.node, standby.name("other"), "incoming");
   await standby.sh(
     `echo new >${standby.name("other")}/large; cmp other/large ${
       standby.aside("other")[0]!.path

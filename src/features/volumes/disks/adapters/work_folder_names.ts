@@ -1,8 +1,8 @@
 /** The names of work folders. Copies, backups and measurements leave them out. */
 
 /**
- * Patterns of base names, as find, rsync and restic read them. All but the first are the names that
- * fleet 0.3.0 used.
+ * Patterns of base names, as find, rsync and restic read them. New work folders get the first.
+ * Set-aside and staged data can still lie under the others.
  */
 export const WORK_PATTERNS: readonly string[] = [
   ".fleet-work-*",

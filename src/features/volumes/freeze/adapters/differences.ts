@@ -1,10 +1,10 @@
-/** Describes what a pass of a transfer must copy of each part. */
+/** Describes what a pass of rsync must copy of each part. */
 import { type BytePath, bytePath, isWithin } from "../../disks/adapters/byte_paths.ts";
 import type { Link, LinkedFiles } from "../../disks/adapters/hard_links.ts";
 import type { Entry } from "../../disks/adapters/walk.ts";
 import type { Changes } from "./change_watch.ts";
 
-/** The limit for a list of changed paths, which a transfer sends as one message. */
+/** The limit for a list of changed paths. With more, all files are in doubt. */
 export const MAX_PATH_LIST_BYTES = 16 * 1024 * 1024;
 
 /**
@@ -28,8 +28,6 @@ export interface Differences {
    * reports, so this pass must get all other files right.
    */
   readonly isWatched: boolean;
-  /** Absent if not all files were listed. `diskBytes` counts a file with hard links only once. */
-  readonly totals?: { readonly files: number; readonly bytes: number; readonly diskBytes: number };
   /** Set if there may be sparse files, whose "holes" take no room on the disk. */
   readonly holes: boolean;
 }
@@ -58,7 +56,7 @@ export function changesIn(
     paths.filter((path) => isWithin(path, root)).map(nameOf);
   const doubts = new Set(namesOf([...folders, ...entries.keys()]));
   const hasWholePartChanged = tops.some((top) => isWithin(root, top));
-  if (hasWholePartChanged || !fitsFrame(doubts)) return undefined;
+  if (hasWholePartChanged || !fitsOneList(doubts)) return undefined;
   const entriesOfPart = [...entries.values()].filter(({ path }) => isWithin(path, root));
   for (const entry of entriesOfPart) addName(entry, nameOf(entry.path));
   // A plain file stays until it is replaced, so that rsync can send only its changed blocks.
@@ -80,7 +78,7 @@ export function withLinks(
   }
   return drafts.map(({ doubts, ...draft }, part) => ({
     ...draft,
-    doubts: doubts && fitsFrame(doubts) ? [...doubts] : undefined,
+    doubts: doubts && fitsOneList(doubts) ? [...doubts] : undefined,
     links: files.linksOf(part).filter(({ path }) => isLive || isInDoubt(path, doubts)),
   }));
 }
@@ -92,6 +90,5 @@ const isInDoubt = (path: BytePath, doubts: ReadonlySet<BytePath> | undefined): b
 export const hasHoles = ({ type, diskBytes, size }: Entry): boolean =>
   type === "f" && diskBytes < size;
 
-/** Whether the paths fit into one message to the receiving node. */
-const fitsFrame = (paths: ReadonlySet<BytePath>): boolean =>
+const fitsOneList = (paths: ReadonlySet<BytePath>): boolean =>
   paths.values().reduce((bytes, path) => bytes + path.length + 1, 0) <= MAX_PATH_LIST_BYTES;

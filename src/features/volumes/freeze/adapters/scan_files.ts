@@ -2,7 +2,7 @@
  * Lists the files of a folder, and finds those that are in doubt since an earlier listing.
  *
  * Size and mtime prove nothing: a program can set the mtime back, and a write to a mapped page that
- * is already dirty changes no timestamp. So a transfer lists each file's path, inode and ctime,
+ * is already dirty changes no timestamp. So a pass lists each file's path, inode and ctime,
  * waits for the writes under way, flushes the file system, and only then reads. The flush makes all
  * mapped pages read-only, and the next write to one of them changes the ctime. A file with the same
  * entry in a later listing of the same mounting therefore still has the content that was read.
@@ -13,7 +13,7 @@ import { type BytePath, bytePath } from "../../disks/adapters/byte_paths.ts";
 import { mountingOf } from "../../disks/adapters/mountings.ts";
 import { walk } from "../../disks/adapters/walk.ts";
 import type { Changes } from "./change_watch.ts";
-import { type AddName, type Differences, hasHoles, MAX_PATH_LIST_BYTES } from "./differences.ts";
+import { type AddName, hasHoles, MAX_PATH_LIST_BYTES } from "./differences.ts";
 import { stampedFile, WriteBarrier } from "./write_barrier.ts";
 
 interface ScanResult {
@@ -25,7 +25,6 @@ interface ScanResult {
   readonly doubts: Set<BytePath>;
   /** The length of all paths in doubt, including those that did not fit into `doubts`. */
   readonly doubtBytes: number;
-  readonly totals: NonNullable<Differences["totals"]>;
   /** Whether there is a sparse file. */
   readonly holes: boolean;
 }
@@ -51,7 +50,6 @@ export async function scan(
   const barrier = makesProof ? await WriteBarrier.open(signal) : undefined;
   const hashes: number[] = [];
   const doubts = new Set<BytePath>();
-  const totals = { files: 0, bytes: 0, diskBytes: 0 };
   let holes = false;
   let doubtBytes = 0;
   const isWhole = await walk([root], { signal }, (entry) => {
@@ -59,12 +57,7 @@ export async function scan(
     if (entry.path === root && type === "d") return;
     // A single file has no path below its root.
     const name = `./${entry.path.slice(root.length + 1) || basename(root)}`;
-    if (type !== "d") {
-      totals.files++;
-      totals.bytes += size;
-      const hasEarlierName = addName(entry, name);
-      if (!hasEarlierName) totals.diskBytes += entry.diskBytes;
-    }
+    if (type !== "d") addName(entry, name);
     holes ||= hasHoles(entry);
     const hash = hashOf(`${mounting} ${ctime} ${size} ${id} ${name}`);
     if (barrier?.include(stampedFile(entry))) hashes.push(hash);
@@ -76,7 +69,7 @@ export async function scan(
     if (known && doubtBytes <= MAX_PATH_LIST_BYTES) doubts.add(name);
   });
   await barrier?.wait(signal);
-  return { isWhole, hashes, doubts, doubtBytes, totals, holes };
+  return { isWhole, hashes, doubts, doubtBytes, holes };
 }
 
 /** 48 bits of SHA-1. A changed file among a million looks unchanged once in 280 million times. */

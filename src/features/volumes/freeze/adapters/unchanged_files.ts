@@ -1,5 +1,5 @@
 /**
- * Finds the files that have changed since an earlier pass of a transfer. Comparing the listings of
+ * Finds the files that have changed since an earlier pass of a local copy. Comparing the listings of
  * many files takes too long for a pause, so a live pass over such data also starts a watch, which
  * the last pass asks.
  */
@@ -20,13 +20,6 @@ import { scan } from "./scan_files.ts";
 /** Stands for the name of a listing if the pass has kept none. */
 const NO_LISTING = "";
 
-export interface Comparison {
-  /** One entry for each part, in the order of the parts. */
-  readonly differences: readonly Differences[];
-  /** Whether the watched parts are still as they were at this comparison. */
-  readonly isStill: () => Promise<boolean>;
-}
-
 /** A folder or file. `base` names the listing from its copy's last pass, and is empty for none. */
 interface Part {
   readonly path: string;
@@ -36,7 +29,6 @@ interface Part {
 interface PassOptions {
   /** Whether programs keep writing. Only such a pass makes new listings, and flushes. */
   readonly isLive: boolean;
-  readonly mayWatch: boolean;
   readonly signal: AbortSignal;
 }
 
@@ -53,15 +45,15 @@ interface ListOptions {
 export class Listings {
   readonly #cache = new ListingCache();
 
-  /** Finds what may differ from the copies. Call {@link release} after a last or failed pass. */
-  async compare(parts: readonly Part[], options: PassOptions): Promise<Comparison> {
-    const { isLive, mayWatch, signal } = options;
+  /** Finds what may differ from each copy. Call {@link release} after a last or failed pass. */
+  async compare(parts: readonly Part[], options: PassOptions): Promise<Differences[]> {
+    const { isLive, signal } = options;
     const bases = parts.map((part) => this.#cache.use(part.base, part.path));
     const earlierWatch = bases.find((base) => base?.watch)?.watch;
     // Without `changes`, no watch can tell what has changed, and every part is listed.
-    const changes = mayWatch ? await earlierWatch?.changes(signal) : undefined;
+    const changes = await earlierWatch?.changes(signal);
     if (isLive) this.release(parts.map(({ base }) => base));
-    const watch = isLive && mayWatch ? await maybeWatch(parts, signal) : undefined;
+    const watch = isLive ? await maybeWatch(parts, signal) : undefined;
     const files = new LinkedFiles();
     const drafts: Draft[] = [];
     try {
@@ -81,8 +73,7 @@ export class Listings {
       watch?.close();
       throw error;
     }
-    const isStill = () => hasNoNewChanges(earlierWatch, changes, signal);
-    return { differences: withLinks(drafts, files, isLive), isStill };
+    return withLinks(drafts, files, isLive);
   }
 
   /** Ends the watches of these listings. The listings stay valid. */
@@ -103,10 +94,10 @@ export class Listings {
     const found = await scan(path, { known, makesProof, changes, addName }, signal);
     // The "doubts" are the paths that may differ from the copy, and `doubtBytes` is their length.
     const { isWhole, doubtBytes } = found;
-    const fitsOneMessage = doubtBytes <= MAX_PATH_LIST_BYTES;
+    const fitsOneList = doubtBytes <= MAX_PATH_LIST_BYTES;
     // A live pass may miss some files, because another pass follows. The last pass must miss none.
     const hasListedEnough = isWhole || isLive;
-    const knowsDoubts = known && fitsOneMessage && hasListedEnough;
+    const knowsDoubts = known && fitsOneList && hasListedEnough;
     if (!isWhole) watch?.close();
     // After a flush, each further write changes a ctime, so that the next pass sees it.
     const willReadFiles = doubtBytes > 0;
@@ -118,7 +109,6 @@ export class Listings {
       doubts: knowsDoubts ? found.doubts : undefined,
       listing: servesNextPass ? this.#cache.keep(listing) : NO_LISTING,
       isWatched: watch !== undefined,
-      ...(isWhole ? { totals: found.totals } : {}),
       holes: found.holes || !isWhole,
     };
   }
@@ -130,22 +120,4 @@ function maybeWatch(parts: readonly Part[], signal: AbortSignal): Promise<Watch 
     .map((part) => part.path)
     .filter((path) => Deno.statSync(path).isDirectory && notifies(path));
   return Watch.maybeStart(folders, signal);
-}
-
-/** Whether the watch still reports exactly the `known` changes. True if no watch has answered. */
-async function hasNoNewChanges(
-  watch: Watch | undefined,
-  known: Changes | undefined,
-  signal: AbortSignal,
-): Promise<boolean> {
-  if (!watch || !known) return true;
-  return fingerprintOf(await watch.changes(signal)) === fingerprintOf(known);
-}
-
-/** A text that differs as soon as another path has changed, or a path has changed again. */
-function fingerprintOf(changes: Changes | undefined): string | undefined {
-  if (!changes) return undefined;
-  const entries = changes.entries.values()
-    .map(({ path, id, ctime, size }) => `${id} ${ctime} ${size} ${path}`);
-  return [...entries, ...changes.tops].sort().join("\0");
 }

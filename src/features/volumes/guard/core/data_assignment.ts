@@ -8,15 +8,11 @@ import { neededNames } from "@/src/core/data/location/task_data.ts";
 import { unheardNodes } from "@/src/core/data/waits/unheard_nodes.ts";
 import { sameValue } from "@/src/core/dispatcher/assignments.ts";
 import type { DataRecord, ToldPlace } from "@/src/model/data/data_records.ts";
-import { managerBelow, nodeLevel } from "@/src/model/levels.ts";
-import { mayManage } from "@/src/model/nodes/managers.ts";
-import type { Node } from "@/src/model/nodes/node.ts";
 import type { Assignment } from "@/src/model/calls/session.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import { isOnNode } from "@/src/model/tasks/task_transitions.ts";
 import type { Applied, View } from "@/src/model/view.ts";
 import type { Volume, VolumePlace, VolumeUser } from "@/src/model/data/volume.ts";
-import { DATA_CHECK_LEVEL } from "../../inventory/levels.model.ts";
 import { dataNames } from "@/src/model/data/task_data.ts";
 
 /**
@@ -30,7 +26,7 @@ export function addData(
   tasks: readonly Task[],
   nodeId: string,
 ): void {
-  if (view.count("volume") === 0 || managerBelow(view, "volumes", DATA_CHECK_LEVEL)) return;
+  if (view.count("volume") === 0) return;
   const names = new Set(tasks.filter(({ Status }) => isOnNode(Status.State)).flatMap(dataNames));
   const blanks = [...names].sort().flatMap((name) => view.get("volume", name)?.Blank ?? []);
   assignments.set("data/", {
@@ -128,21 +124,14 @@ function nodesAffectedByVolume(view: View, { op, object, previous }: Applied<"vo
   return nodeIds.filter(hasNewRecord);
 }
 
-/** Whether the changed node has suspended the data checks of all nodes, and no longer does. */
+/**
+ * Whether the changed node has suspended the data checks of all nodes, and no longer does. A node
+ * suspends them from a restore of the cluster until its report.
+ */
 function endsSuspension({ op, object, previous }: Applied<"node">): boolean {
-  if (op === "remove") return blocksDataChecks(object);
-  return blocksDataChecks(previous) && !blocksDataChecks(object);
+  if (op === "remove") return !!object.Unheard;
+  return !!previous?.Unheard && !object.Unheard;
 }
 
 /** A plan for standby copies makes tasks need their data, and so changes `needs`. */
 const hasCopyPlan = (volume: Volume | undefined): boolean => volume?.CopyPlan !== undefined;
-
-/**
- * Whether the node suspends the data checks of all nodes. That is so if it has not reported since a
- * restore of the cluster, or if it is a manager that is too old for the checks.
- */
-function blocksDataChecks(node: Node | undefined): boolean {
-  if (!node) return false;
-  if (node.Unheard) return true;
-  return mayManage(node) && nodeLevel(node, "volumes") < DATA_CHECK_LEVEL;
-}

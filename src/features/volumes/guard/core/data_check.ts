@@ -68,17 +68,17 @@ function flawOfAbsentData(last: Seen, mountsNow: DataTraits | undefined): Flaw {
   return mount ? { kind: "missing", mount } : { kind: "missing" };
 }
 
-/** A record of 0.3.0 knows neither mounts nor databases, so any change may be a loss. */
-const isOldRecord = (last: Seen): boolean => !last.traits;
+/** A record without traits knows neither mounts nor databases, so any change may be a loss. */
+const lacksTraits = (last: Seen): boolean => !last.traits;
 
 function wasRecreated(last: Seen, found: NodeData): boolean {
   if (last.birth && found.birth) return last.birth !== found.birth;
   return !!last.hasVanished;
 }
 
-/** A new folder with files is a flaw only if the record is too old to show a missing disk. */
+/** A new folder with files is a flaw only if the record cannot show a missing disk. */
 const mayBeOtherData = (last: Seen, found: NodeData): boolean =>
-  isOldRecord(last) && wasRecreated(last, found) && !!last.birth && last.isFilled;
+  lacksTraits(last) && wasRecreated(last, found) && !!last.birth && last.isFilled;
 
 /** Whether empty data has lost its files. Some folders, such as an inbox, are often empty. */
 function isEmptinessLoss(
@@ -87,11 +87,11 @@ function isEmptinessLoss(
   { isUsed, isDatabase }: Pick<Inspection, "isUsed" | "isDatabase">,
 ): boolean {
   // An inbox that was empty before has lost nothing.
-  if (wasRecreated(last, found)) return last.isFilled || isOldRecord(last);
+  if (wasRecreated(last, found)) return last.isFilled || lacksTraits(last);
   if (!last.isFilled || isUsed) return false;
   // The folder is the same, and was emptied while no task ran. That is a loss for a database.
-  if (!isOldRecord(last)) return isDatabase;
-  // An old record cannot tell a database from an inbox, so it assumes a loss. The exception is a
+  if (!lacksTraits(last)) return isDatabase;
+  // Without traits, a database looks like an inbox, so this counts as a loss. The exception is a
   // record without a birth: a move or a restore has just made it, perhaps for an empty inbox.
   return !!last.birth;
 }

@@ -15,7 +15,7 @@ export interface Seen {
   readonly birth?: string | undefined;
   /** Whether the data had files. Stays set for a database, which never empties its own folder. */
   readonly isFilled: boolean;
-  /** The real path, the mounts, and whether there is a database. Absent in entries of 0.3.0. */
+  /** The real path, the mounts, and whether there is a database. Absent until an inspection. */
   readonly traits?: DataTraits | undefined;
   /**
    * Set once an inspection has found the data missing. Whatever appears there later was made anew,

@@ -201,7 +201,7 @@ export class DataGuard implements AgentData {
 
   /**
    * `births` has the creation time that each folder must still have when a task resumes. This keeps
-   * only the folders that the ledger cannot check itself, as under a manager of fleet 0.2.0.
+   * only the folders of which the ledger has no record.
    */
   #unrecorded(births: Readonly<Record<string, string>>): Record<string, string> {
     return Object.fromEntries(Object.entries(births).filter(([name]) => !this.#ledger.last(name)));

@@ -262,7 +262,7 @@ Deno.test("the leader's record finds a gone mount that has taken the ledger with
   await assert.rejects(node.task().prepare(never), isHeld(/disk is not mounted/));
 });
 
-Deno.test("an entry of 0.3.0 holds back what it held, and follows the rule after one look", async () => {
+Deno.test("an entry without traits holds back what it held, and follows the rule after one look", async () => {
   const node = new Node();
   await node.guard.recall("a", never);
   const seen = { rows: { generation: "1", birth: "monday", isFilled: true } };

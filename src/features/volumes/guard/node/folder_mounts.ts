@@ -102,9 +102,7 @@ export class FolderMounts {
     await this.#recordMountsInUse(tasks.flatMap(awaitedFolders));
   }
 
-  /**
-   * Records the folders that have no record yet, because an older fleet has started their tasks.
-   */
+  /** Records those folders of running tasks that have no record. */
   async adopt(tasks: readonly Task[]): Promise<void> {
     await this.#recordMountsInUse(
       tasks.flatMap(awaitedFolders).filter((folder) => !this.#ledger.folder(folder)),

@@ -2,7 +2,6 @@
  * Decides what becomes of a place whose node lacks the data. It stays, marked with `GoneAt`, as
  * long as tasks must wait for it, because without it they would start empty.
  */
-import { managerBelow } from "@/src/model/levels.ts";
 import { timeMs, timeText } from "@/src/model/meta.ts";
 import { dataNames } from "@/src/model/data/task_data.ts";
 import { clusterOf, type View } from "@/src/model/view.ts";
@@ -15,10 +14,9 @@ import {
 import { neededNames, taskOfSlot } from "@/src/core/data/location/task_data.ts";
 import { withPlace } from "@/src/core/data/location/uses.ts";
 import { withoutPlace } from "@/src/core/control/volume_places.ts";
-import { COVER_LEVEL } from "@/src/model/data/uncovered.ts";
 import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
 import { flawOf, type Observation } from "./observation.ts";
-import { DISK_FAILURE_LEVEL, type Volume, type VolumePlace } from "@/src/model/data/volume.ts";
+import type { Volume, VolumePlace } from "@/src/model/data/volume.ts";
 
 /** Handles data that the node does not have, or has only as a new, empty folder. */
 export function withMissingData(volume: Volume, observation: Observation): Volume {
@@ -47,14 +45,13 @@ export function markedGone(
   place: VolumePlace,
   observation: Observation,
 ): VolumePlace {
-  const { view, nowMs } = observation;
+  const { nowMs } = observation;
   const { mount: Unmounted, hasDiskFailed } = flawOf(volume, observation) ?? {};
   return {
     ...withoutGoneMarks(place),
     GoneAt: place.GoneAt ?? timeText(nowMs),
-    ...(Unmounted && !managerBelow(view, "volumes", COVER_LEVEL) ? { Unmounted } : {}),
-    ...(hasDiskFailed && !managerBelow(view, "volumes", DISK_FAILURE_LEVEL) &&
-      { DiskFailed: true }),
+    ...(Unmounted && { Unmounted }),
+    ...(hasDiskFailed && { DiskFailed: true }),
   };
 }
 

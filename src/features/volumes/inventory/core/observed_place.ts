@@ -2,9 +2,7 @@
  * Decides what a node's report means for one volume or folder: its data is present, missing, or
  * replaced by other files.
  */
-import { managerBelow } from "@/src/model/levels.ts";
 import { isFolder } from "@/src/model/data/task_data.ts";
-import type { View } from "@/src/model/view.ts";
 import type { Volume, VolumePlace } from "@/src/model/data/volume.ts";
 import { withPlace } from "@/src/core/data/location/uses.ts";
 import { withoutPlace } from "@/src/core/control/volume_places.ts";
@@ -18,7 +16,6 @@ import {
   type Observation,
 } from "./observation.ts";
 import { withPresentData } from "./present_place.ts";
-import { DATA_CHECK_LEVEL } from "../levels.model.ts";
 
 /** Adds, updates or drops the volume's place on the reporting node. */
 export function withObservedPlace(volume: Volume, observation: Observation): Volume {
@@ -28,7 +25,7 @@ export function withObservedPlace(volume: Volume, observation: Observation): Vol
   const comparison = compareWithPlace(volume, data, observation);
   const { place } = comparison;
   if (countsAsMissing(comparison)) return withMissingData(volume, observation);
-  if (place && isUnverifiedReplacement(comparison) && needsConsent(view, volume, place)) {
+  if (place && isUnverifiedReplacement(comparison) && mustTasksWait(view, volume, place)) {
     // `Other` adds that the node has other files in the place of the missing data.
     return withPlace(volume, { ...markedGone(volume, place, observation), Other: true });
   }
@@ -58,10 +55,6 @@ function isNeedless(
   const wasNeverFilled = data.isEmpty && !place?.Filled;
   return wasNeverFilled && isIdle(volume, observation);
 }
-
-/** Whether tasks need a person's consent to go on with other data. */
-const needsConsent = (view: View, volume: Volume, place: VolumePlace): boolean =>
-  !managerBelow(view, "volumes", DATA_CHECK_LEVEL) && mustTasksWait(view, volume, place);
 
 const isUnusedFolder = (volume: Volume, place: VolumePlace | undefined): boolean =>
   isFolder(volume.ID) && !place?.Users?.length && !volume.CopyPlan && !volume.BackupPlan;

@@ -1,17 +1,12 @@
 /** Updates a place when its node has the data and tasks may use it. */
-import { managerBelow } from "@/src/model/levels.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import { isFolder } from "@/src/model/data/task_data.ts";
-import type { View } from "@/src/model/view.ts";
 import type { NodeData, Volume, VolumePlace } from "@/src/model/data/volume.ts";
 import { withPlace } from "@/src/core/data/location/uses.ts";
-import { COVER_LEVEL } from "@/src/model/data/uncovered.ts";
 import { withNewStart } from "./start_without_data.ts";
 import { withOtherData } from "./volume_records.ts";
 import { type Comparison, isReplacement, type Observation } from "./observation.ts";
 import { withoutGoneMarks } from "./missing_place.ts";
-import { keepsLastGood } from "./saved_data.ts";
-import { DATA_CHECK_LEVEL } from "../levels.model.ts";
 
 /** How long users are told that a volume was made anew. */
 const ANEW_NOTICE_MS = 7 * 24 * 60 * 60_000;
@@ -30,18 +25,17 @@ export function withPresentData(
   const hasOtherFiles = isReplacement(comparison) && !data.isEmpty && !data.traits?.IsOnRam;
   if (!hasOtherFiles) return updated;
   const replaced = withOtherData(updated, nodeId, nowMs);
-  // Scheduled backups may go on with the new files only if the old data's last backup is kept.
-  return isSound && keepsLastGood(view) ? withNewStart(view, replaced, [nodeId]) : replaced;
+  return isSound ? withNewStart(view, replaced, [nodeId]) : replaced;
 }
 
 /**
  * The place of data that exists. `Filled` says that it has had files, `Project` is the Compose
  * project that made the volume, and `AnewAt` is when other files replaced the data. `Traits` are
- * its real path and its disks. Some fields are stored only once no manager is too old for them.
+ * its real path and its disks.
  */
 function presentPlace(
   { data, place, isSound, isOther }: Comparison,
-  { view, nodeId, isExact, nowMs }: Observation,
+  { nodeId, isExact, nowMs }: Observation,
 ): VolumePlace {
   const stored = withoutGoneMarks(place ?? { NodeID: nodeId });
   const { Shared: _shared, Project: _project, AnewAt, ...kept } = stored;
@@ -49,18 +43,17 @@ function presentPlace(
   // The recorded traits show a missing disk, so an unchecked report of the same folder keeps them.
   const Traits = isSound || isOther ? data.traits : kept.Traits ?? data.traits;
   return {
-    ...(isExact ? withPath(view, kept, data) : kept),
+    ...(isExact ? withPath(kept, data) : kept),
     ...(isExact && !data.isEmpty ? { Filled: true } : {}),
     ...(data.birth ? { Birth: data.birth } : {}),
-    ...(Traits && !managerBelow(view, "volumes", COVER_LEVEL) ? { Traits } : {}),
-    ...(Project && !managerBelow(view, "volumes", DATA_CHECK_LEVEL) ? { Project } : {}),
+    ...(Traits && { Traits }),
+    ...(Project && { Project }),
     ...(AnewAt && nowMs - timeMs(AnewAt) < ANEW_NOTICE_MS ? { AnewAt } : {}),
   };
 }
 
 /** Records where a folder's link leads. */
-function withPath(view: View, place: VolumePlace, { name, path }: NodeData): VolumePlace {
+function withPath(place: VolumePlace, { name, path }: NodeData): VolumePlace {
   const { Path: _path, HasLog: _hasLog, ...rest } = place;
-  if (!path || managerBelow(view, "volumes", COVER_LEVEL)) return rest;
-  return isFolder(name) ? { ...rest, Path: path } : rest;
+  return path && isFolder(name) ? { ...rest, Path: path } : rest;
 }

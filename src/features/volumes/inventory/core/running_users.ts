@@ -1,7 +1,7 @@
 /**
  * After a node's report, records the slots of its running tasks as users of their data. The
- * scheduler has done so already, except for global services and for tasks that an older version
- * placed.
+ * scheduler has done so already, except for global services and for tasks that ran before the
+ * data had a record.
  */
 import { slotName, type Task } from "@/src/model/tasks/task.ts";
 import { isFolder, writtenSources } from "@/src/model/data/task_data.ts";

@@ -2,7 +2,6 @@
  * `fleet volume reset`: a person lets waiting tasks start without their old data. No file is
  * deleted; only the volume's record changes.
  */
-import { checkFloor } from "@/src/model/cluster/floor.ts";
 import { dataWait } from "@/src/model/data/data_waits.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import { dataNames } from "@/src/model/data/task_data.ts";
@@ -25,7 +24,7 @@ import { keepsLastGood, savedSlotsOn } from "./saved_data.ts";
 /**
  * Resets a volume on all nodes, or only on `nodeId`. This is a person's consent to the new data, so
  * scheduled backups go on with that data.
- * @throws FleetError not-found; conflict during a move or a restore; unavailable during an upgrade
+ * @throws FleetError not-found; conflict during a move or a restore
  */
 export function resetVolume(
   { tx, nowMs }: ControlContext,
@@ -116,9 +115,6 @@ function placesToGiveUp(view: View, volume: Volume): VolumePlace[] {
   if (lost.length > 0) return lost;
 
   const waiting = [...view.waitingTasks()].filter(mountsVolume);
-  // An old leader gives the reason for a wait only as text, which this code does not read.
-  const hasUnknownWait = waiting.some(({ Status, Wait }) => Status.Err && !Wait);
-  if (hasUnknownWait) checkFloor(view, "this reset");
   return waiting.some(dataWait) ? places.filter((place) => !isUsed(place)) : [];
 }
 

@@ -7,7 +7,6 @@ import { MAX_VOLUMES, type NodeData, type Volume } from "@/src/model/data/volume
 import { placeOn } from "@/src/core/data/location/places.ts";
 import { unheardNodes } from "@/src/core/data/waits/unheard_nodes.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";
-import { checkManagersKnow } from "@/src/core/control/manager_versions.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
 import { saveVolume } from "@/src/core/control/volume_places.ts";
 import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
@@ -34,7 +33,6 @@ export function reportVolumes(
 ): null {
   const { nodeId } = report;
   if (!tx.get("node", nodeId)) return null;
-  checkManagersKnow(tx, "volumes");
   const reported = reportedByName(report);
   // The tasks that a restored cluster counts as running may have ended long ago.
   const isRestored = unheardNodes(tx).length > 0;

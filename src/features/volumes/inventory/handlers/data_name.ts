@@ -5,7 +5,6 @@
  */
 import type { Backend } from "@/src/api/backend.ts";
 import { nodeLink } from "@/src/api/node_answer.ts";
-import { isBelowFloor } from "@/src/model/cluster/floor.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import { cleanPath, dataTitle, isDataName, isFolder } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
@@ -70,7 +69,7 @@ function candidateNodes(view: View, name: string): Candidate[] {
   const namesUsedOn = (nodeId: string) =>
     volumes.filter((volume) => placeOn(volume, nodeId)?.Users?.length).map(({ ID }) => ID);
   return [...view.all("node")]
-    .filter((node) => node.Status.State === "ready" && !isBelowFloor(node) && mayHaveData(node.ID))
+    .filter((node) => node.Status.State === "ready" && mayHaveData(node.ID))
     .map(({ ID }) => ({ nodeId: ID, usedNames: namesUsedOn(ID) }))
     .filter(({ usedNames }) => usedNames.length > 0);
 }

@@ -10,12 +10,9 @@ import { runPool } from "@/src/base/worker_pool.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";
 import { perform } from "@/src/core/control/perform.ts";
 import { placeOn } from "@/src/core/data/location/places.ts";
-import { hasDataLevel } from "@/src/core/data/location/nodes_to_ask.ts";
+import { reportsData } from "@/src/core/data/location/nodes_to_ask.ts";
 import { Transaction } from "@/src/core/store/transaction.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
-import { knowsCall } from "@/src/model/calls/node_call.ts";
-import { managerBelow } from "@/src/model/levels.ts";
-import type { Node } from "@/src/model/nodes/node.ts";
 import { isUnlisted, nameBatches } from "@/src/model/data/task_data.ts";
 import type { Stranger } from "@/src/model/data/stranger.ts";
 import type { NodeData } from "@/src/model/data/volume.ts";
@@ -33,29 +30,12 @@ const REMOVE_TIMEOUT_MS = 10 * 60_000;
 
 export const nodesData = (backend: Backend, signal: AbortSignal): NodesData => ({
   async refresh(question) {
-    const answers = await askNodes(backend, question, signal, {
-      canAnswer: hasDataLevel,
-      ask: (request) => refreshNode(backend, request),
-    });
+    const answers = await askNodes(backend, question, signal, refreshNode);
     if (answers.size > 0) await recordSetAsideData(backend, question, signal);
     return answers;
   },
-  strangers: (question) =>
-    askNodes(backend, question, signal, {
-      canAnswer: (node) => knowsCall(node, DATA_CALLS["data-users"]),
-      ask: (request) => listStrangers(backend, request),
-    }),
-  setAside: (question) =>
-    askNodes(backend, question, signal, {
-      canAnswer: (node) => knowsCall(node, DATA_CALLS["data-aside"]),
-      async ask(request) {
-        const batches = await listSetAside(backend, request);
-        return batches.flatMap(({ whole, partialIds }) => [
-          ...whole.map(({ name, data }) => `${name}@${data.Time}`),
-          ...partialIds,
-        ]);
-      },
-    }),
+  strangers: (question) => askNodes(backend, question, signal, listStrangers),
+  setAside: (question) => askNodes(backend, question, signal, listSetAsideIds),
   async remove(name, nodeId) {
     const args = { name, afterTasks: true };
     const options = { signal: AbortSignal.any([signal, AbortSignal.timeout(REMOVE_TIMEOUT_MS)]) };
@@ -78,12 +58,12 @@ interface NodeRequest {
   readonly signal: AbortSignal;
 }
 
-/** Returns the answers of the ready nodes that `canAnswer`, by their ids. Failures are left out. */
+/** Returns the answers of the ready nodes, by their ids. Failures are left out. */
 async function askNodes<T>(
   backend: Backend,
   question: Question,
   callerSignal: AbortSignal,
-  { canAnswer, ask }: { canAnswer(node: Node): boolean; ask(request: NodeRequest): Promise<T> },
+  ask: (backend: Backend, request: NodeRequest) => Promise<T>,
 ): Promise<Map<string, T>> {
   const answers = new Map<string, T>();
   if (question.length === 0) return answers;
@@ -92,13 +72,13 @@ async function askNodes<T>(
     (view) => [...ids].flatMap((id) => view.get("node", id) ?? []),
     callerSignal,
   );
-  const able = nodes.filter((node) => node.Status.State === "ready" && canAnswer(node));
+  const able = nodes.filter((node) => node.Status.State === "ready" && reportsData(node));
   const signal = AbortSignal.any([callerSignal, AbortSignal.timeout(ASK_TIMEOUT_MS)]);
   await runPool(able, { limit: MAX_ASKED, signal }, async ({ ID: nodeId }) => {
     const names = question.filter(({ nodeIds }) => nodeIds.includes(nodeId)).map(({ name }) =>
       name
     );
-    await ask({ nodeId, names: [...new Set(names)], signal })
+    await ask(backend, { nodeId, names: [...new Set(names)], signal })
       .then((answer) => answers.set(nodeId, answer), () => {});
   });
   callerSignal.throwIfAborted();
@@ -149,10 +129,7 @@ async function recordSetAsideData(
   signal: AbortSignal,
 ): Promise<void> {
   const { value: losses } = await backend.read((view) => newLosses(view, question), signal);
-  const answers = await askNodes(backend, losses, signal, {
-    canAnswer: (node) => knowsCall(node, DATA_CALLS["data-aside"]),
-    ask: (request) => listSetAside(backend, request),
-  });
+  const answers = await askNodes(backend, losses, signal, listSetAside);
   // Each node has answered with one list for each batch of names.
   const entries = [...answers.values()].flat().flatMap(({ whole }) => whole);
   const lists = [...Map.groupBy(entries, ({ name }) => name)]
@@ -165,7 +142,6 @@ async function recordSetAsideData(
  * includes the "companions": the other data of the same tasks, which must be of the same time.
  */
 function newLosses(view: View, question: Question): Question {
-  if (managerBelow(view, "volumes", 3)) return [];
   // A volume's `Aside` has the result of an earlier search.
   const lost = goneNames(view).filter((name) =>
     !view.get("volume", name)!.Aside && question.some((entry) => entry.name === name)
@@ -182,6 +158,14 @@ function listSetAside(backend: Backend, { nodeId, names, signal }: NodeRequest) 
       return { whole: asideIn(answer, nodeId, batch), partialIds: answer.Partial ?? [] };
     }),
   );
+}
+
+async function listSetAsideIds(backend: Backend, request: NodeRequest): Promise<string[]> {
+  const batches = await listSetAside(backend, request);
+  return batches.flatMap(({ whole, partialIds }) => [
+    ...whole.map(({ name, data }) => `${name}@${data.Time}`),
+    ...partialIds,
+  ]);
 }
 
 /** The node's containers outside fleet that mount the data. */

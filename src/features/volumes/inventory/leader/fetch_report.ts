@@ -8,7 +8,6 @@ import { reportMayBeOutdated, reportVolumes } from "../core/volume_reports.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
 import { Transaction } from "@/src/core/store/transaction.ts";
 import { placeOn } from "@/src/core/data/location/places.ts";
-import { hasDataLevel } from "@/src/core/data/location/nodes_to_ask.ts";
 import { dataOf } from "@/src/core/data/location/task_data.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import { innerMounts, isUnlisted, nameBatches } from "@/src/model/data/task_data.ts";
@@ -19,6 +18,7 @@ import type { LeaderVolumesOptions } from "../../jobs/volume_work.leader.ts";
 import { addsToStore } from "../core/recall_after_restore.ts";
 import type { View } from "@/src/model/view.ts";
 import { keepsFolder } from "../core/running_users.ts";
+import { hasOtherVersion } from "@/src/model/upgrade/gate.ts";
 
 const ASK_TIMEOUT_MS = 15_000;
 /** A node's records must fit in one entry of the log. This is room for about 2,000 slots. */
@@ -40,6 +40,7 @@ export async function fetchReport(
   const { store, clock, perform } = leader;
   // A node is `Unheard` from a restore of the cluster until it has handed back its own records.
   if (store.get("node", nodeId)?.Unheard) await recallRecords(leader, nodeId, signal);
+  if (hasOtherVersion(store.get("node", nodeId))) return true;
   const stored = volumesStoredOn(store, nodeId);
   const usedAt = Object.fromEntries(
     stored.map((volume) => [volume.ID, placeOn(volume, nodeId)!.UsedAt ?? ""]),
@@ -95,9 +96,6 @@ async function askNode(
   signal: AbortSignal,
 ): Promise<Pick<Report, "volumes" | "exact">> {
   const { nodeId } = request;
-  if (!hasDataLevel(leader.store.get("node", nodeId))) {
-    return { volumes: await callNode(leader, nodeId, DATA_CALLS.volumes, {}, { signal }) };
-  }
   const folders = unlistedNames(leader.store, request);
   const data: NodeData[] = [];
   for (const batch of nameBatches(folders)) {
@@ -121,7 +119,6 @@ function unlistedNames(view: View, { nodeId, stored, pendingTasks }: Request): s
 /**
  * Whether a report would change the store. A report also records which tasks use the volumes, so
  * it can change the store even if the names are the same.
- * @throws FleetError while a manager is too old to know volumes
  */
 export function wouldChangeStore({ store, clock }: LeaderVolumesOptions, report: Report): boolean {
   const tx = new Transaction(store, clock.now());

@@ -3,11 +3,7 @@
  * from the replicas' records, but later moves and restores overwrite those.
  */
 import { withLeftTimes } from "@/src/core/data/location/left_data.ts";
-import { managerBelow } from "@/src/model/levels.ts";
 import type { Reconciler } from "@/src/roles/manager/control_loop.ts";
-
-/** The level of `volumes` at which all managers keep `LeftAt`. */
-const LEFT_AT_LEVEL = 3;
 
 export const leftTimes: Reconciler = {
   name: "left data",
@@ -17,7 +13,7 @@ export const leftTimes: Reconciler = {
   reconcile(view, name) {
     const volume = view.get("volume", name);
     const object = volume && withLeftTimes(volume);
-    const isDue = object && object !== volume && !managerBelow(view, "volumes", LEFT_AT_LEVEL);
+    const isDue = object && object !== volume;
     return { changes: isDue ? [{ op: "update", table: "volume", object }] : [] };
   },
 };

@@ -8,7 +8,7 @@ import { shellWord } from "@/src/base/shell_words.ts";
 import { serviceOfSlot, STACK_LABEL } from "@/src/core/data/location/task_data.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import { slotName, type Task } from "@/src/model/tasks/task.ts";
-import { canLeaveReadersRunning, isOutsider } from "@/src/core/data/location/readers.ts";
+import { isOutsider } from "@/src/core/data/location/readers.ts";
 import { liesIn } from "@/src/core/data/location/real_paths.ts";
 import { dataMounts, dataNames, dataTitle } from "@/src/model/data/task_data.ts";
 import { DATA_CALLS } from "../../jobs/data_calls.model.ts";
@@ -88,8 +88,6 @@ function writesOnlyToSpared(
  * manager does. The node itself refuses the job while such a task writes to a file of the data.
  */
 function mayKeepRunning(view: View, task: Task, data: JobData): boolean {
-  // An older node cannot leave such a task running.
-  if (!canLeaveReadersRunning(view, data.nodeId)) return false;
   return writesOnlyAround(view, task, data) && isOfOtherApp(view, task, data);
 }
 

@@ -5,7 +5,6 @@
 import { sleep } from "@/src/base/clock.ts";
 import { nodesToAsk } from "@/src/core/data/location/nodes_to_ask.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
-import { managerBelow } from "@/src/model/levels.ts";
 import { noteFailure, type VolumeWork } from "../../jobs/volume_work.leader.ts";
 import { runPool } from "@/src/base/worker_pool.ts";
 import { fetchReport } from "./fetch_report.ts";
@@ -53,7 +52,7 @@ export class PendingSearch {
     const questions = this.tasks()
       .map((task) => ({ task, nodeIds: nodesToAsk(store, task) }))
       .filter(({ nodeIds }) => nodeIds.length > 0);
-    if (questions.length === 0 || signal.aborted || managerBelow(store, "volumes", 1)) return;
+    if (questions.length === 0 || signal.aborted) return;
     this.#search = "running";
     const nodeIds = [...new Set(questions.flatMap(({ nodeIds }) => nodeIds))].sort();
     const searched = { taskIds: questions.map(({ task }) => task.ID).sort(), index: store.index };

@@ -16,8 +16,8 @@ import { fetchReport, volumesStoredOn, wouldChangeStore } from "./fetch_report.t
 import { MAX_ASKED, PendingSearch } from "./pending_search.ts";
 
 /**
- * How often the leader polls the nodes that send no fingerprint of their volumes, such as nodes of
- * an older version. Volumes can be created and removed outside fleet.
+ * How often the leader polls the nodes whose fingerprint of their volumes has not arrived. Volumes
+ * can be created and removed outside fleet.
  */
 const ASK_EVERY_MS = 60_000;
 /** A node's fingerprint spares the node from being polled for this long. */

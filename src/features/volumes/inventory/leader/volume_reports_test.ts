@@ -13,6 +13,9 @@ import { VolumeReports } from "./volume_reports.ts";
 import { type LeaderVolumesOptions, VolumeWork } from "../../jobs/volume_work.leader.ts";
 import { FEATURES } from "@/src/wiring/features.ts";
 
+const described = (names: readonly string[] = []) =>
+  names.map((name) => ({ name, isShared: false, isEmpty: false }));
+
 function setUp() {
   const clock = new ManualClock();
   const store = new MemoryStore(FEATURES);
@@ -41,7 +44,7 @@ Deno.test("a node's list from before its copy took over does not make the cluste
   });
   const slow = Promise.withResolvers<string[]>();
   const answers: (string[] | Promise<string[]>)[] = [slow.promise, ["data"], []];
-  const ask = () => Promise.resolve(resultLines(async () => await answers.shift()));
+  const ask = () => Promise.resolve(resultLines(async () => described(await answers.shift())));
   const leading = new AbortController();
   const work = new VolumeWork({ store, clock, logger: silentLogger, ask, perform: call });
   new VolumeReports(work).start(leading.signal);
@@ -67,7 +70,8 @@ Deno.test("a node is asked for its volumes only if its fingerprint differs or is
   });
   let names = ["b", "a"];
   let asked = 0;
-  const ask = () => (asked++, Promise.resolve(resultLines(() => Promise.resolve(names))));
+  const ask =
+    () => (asked++, Promise.resolve(resultLines(() => Promise.resolve(described(names)))));
   const leading = new AbortController();
   const reports = new VolumeReports(
     new VolumeWork({ store, clock, logger: silentLogger, ask, perform: call }),
@@ -106,7 +110,7 @@ Deno.test("a task's use of a volume is recorded later if the node did not answer
     tx.create("task", makeTask("t1", { container, Status: { State: "running" } }));
   });
   let answers = false;
-  const list = async () => answers ? ["data"] : assert.fail("the node does not answer");
+  const list = async () => answers ? described(["data"]) : assert.fail("the node does not answer");
   const ask = () => Promise.resolve(resultLines(list));
   const leading = new AbortController();
   const reports = new VolumeReports(

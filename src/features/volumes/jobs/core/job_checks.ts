@@ -1,6 +1,5 @@
 /** The checks that refuse a job whose node cannot work, or lacks the data. */
 import { FleetError } from "@/src/base/errors.ts";
-import { checkFloor } from "@/src/model/cluster/floor.ts";
 import { type Node, nodeName } from "@/src/model/nodes/node.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
@@ -8,6 +7,7 @@ import type { Volume } from "@/src/model/data/volume.ts";
 import { placeOn } from "@/src/core/data/location/places.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { find } from "@/src/core/control/lookup.ts";
+import { hasOtherVersion, upgradeRefusal } from "@/src/model/upgrade/gate.ts";
 
 /** Returns the node, if it can begin a job on data. @throws FleetError not-found, unavailable */
 export function workingNode(view: View, id: string, needsRestic = true): Node {
@@ -15,7 +15,7 @@ export function workingNode(view: View, id: string, needsRestic = true): Node {
   if (node.Status.State !== "ready") {
     throw new FleetError("unavailable", `node ${nodeName(node)} is ${node.Status.State}`);
   }
-  checkFloor(view, "backups, restores and safe updates", [id]);
+  if (hasOtherVersion(node)) throw upgradeRefusal(node, "backups, restores and safe updates");
   const problem = node.Description?.Volumes?.BackupProblem;
   if (problem === undefined || !needsRestic) return node;
   throw new FleetError("unavailable", `${nodeName(node)} cannot do this: ${problem}`);

@@ -1,14 +1,10 @@
 /** Reserves and releases the volumes of a whole stack's backup, restore or update. */
 import { saveVolume } from "@/src/core/control/volume_places.ts";
-import { inLevel3Form, reservationOf } from "@/src/core/data/jobs/reservation.ts";
+import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
-import { managerBelow } from "@/src/model/levels.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
 import type { StackReservation } from "@/src/model/data/volume_backup.ts";
 import type { StackPart } from "../stack_data.model.ts";
-
-/** Below this level, managers understand a reservation only in the form of a job. */
-const RESERVATION_LEVEL = 4;
 
 interface Claim {
   readonly parts: readonly StackPart[];
@@ -26,7 +22,6 @@ export function reserve(
   job: Omit<StackReservation, "NodeID" | "Stops" | "Slots">,
   { parts: allParts, stopped, restores }: Claim,
 ): void {
-  const hasOldManager = managerBelow(tx, "volumes", RESERVATION_LEVEL) !== undefined;
   for (const [name, parts] of Map.groupBy(allParts, ({ Name }) => Name)) {
     // `Stops` lists the nodes on which no task may use this volume now. `NodeID` is just one of the
     // nodes on which the job works with it.
@@ -38,9 +33,7 @@ export function reserve(
       ...(restores && { Slots: parts.flatMap(({ Slots }) => Slots) }),
     };
     const volume = tx.get("volume", name);
-    // An older manager knows no `Reserved`, so it gets the same mark in the form of a job.
-    const field = hasOldManager ? { Job: inLevel3Form(Reserved) } : { Reserved };
-    if (volume) tx.update("volume", { ...withoutReservation(volume), ...field });
+    if (volume) tx.update("volume", { ...withoutReservation(volume), Reserved });
   }
 }
 

@@ -5,7 +5,6 @@
  */
 import { nodeLink } from "@/src/api/node_answer.ts";
 import { messageOf } from "@/src/base/errors.ts";
-import { checkFloor } from "@/src/model/cluster/floor.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import type { AnswerOf } from "@/src/model/calls/node_call.ts";
 import { dueCopies } from "../../standby/core/due_copies.ts";
@@ -69,7 +68,6 @@ export const leftoverRoutes: readonly Route[] = [
       return c.json(await prune(backend, (row) => !isPrunedOnlyById(row), c.req.raw.signal));
     },
   }),
-  // A route of its own, because an older manager would ignore a list and delete everything.
   route("POST /fleet/volumes/prune-listed", "Delete the listed set-aside data", {
     body: [Chosen, "prune"],
     async serve(c, { backend, body: { Aside } }) {
@@ -110,7 +108,7 @@ async function prune(
   return { Deleted: deleted.sort((a, b) => a.ID < b.ID ? -1 : 1), Problems: problems.sort() };
 }
 
-/** Asks a node for its set-aside data. @throws FleetError if the node is too old for a prune */
+/** Asks a node for its set-aside data. */
 async function readRows(
   backend: Backend,
   node: NamedNode,
@@ -118,10 +116,7 @@ async function readRows(
 ): Promise<AsideVolume[]> {
   const call = DATA_CALLS["volume-sizes"];
   const answer = await callNode(nodeLink(backend), node.id, call, {}, { signal });
-  const { value: rows } = await backend.read((view) => {
-    checkFloor(view, "pruning data", [node.id]);
-    return asideRows(view, node, answer);
-  });
+  const { value: rows } = await backend.read((view) => asideRows(view, node, answer));
   return rows;
 }
 

@@ -13,7 +13,7 @@ import type { Volume } from "@/src/model/data/volume.ts";
 import { dataNameOf, foundVolume } from "../../inventory/handlers/data_name.ts";
 import { ensureReported } from "../../inventory/handlers/refresh_records.ts";
 import { type Route, route } from "@/src/api/routes/route.ts";
-import { inLevel3Form } from "@/src/core/data/jobs/reservation.ts";
+import { asVolumeJob } from "@/src/core/data/jobs/reservation.ts";
 import { servicesWith } from "../../inventory/core/volume_users.ts";
 import { listRoute } from "./measured_volumes.ts";
 
@@ -47,7 +47,7 @@ function volumeDetails(view: View, name: string, nowMs: number) {
   return {
     ...record,
     // Clients know a stack's reservation of the volume only in the form of a job.
-    ...(Reserved && { Job: inLevel3Form(Reserved) }),
+    ...(Reserved && { Job: asVolumeJob(Reserved) }),
     Name: name,
     Data: listVolumes(view, nowMs).filter((row) => row.Name === name),
     Services: servicesWith(view, name),

@@ -1,7 +1,5 @@
 import assert from "node:assert/strict";
-import { silentLogger } from "@/src/base/log.ts";
 import { MOVED_KEPT_MS } from "@/src/model/data/volume.ts";
-import type { EngineApi } from "@/src/adapters/docker/engine.ts";
 import { must } from "@/src/adapters/lab_hosts/process.ts";
 import { exists, namesIn } from "../../disks/adapters/folders.ts";
 import { NodeVolumes } from "../../node_volumes/node_volumes.adapters.ts";
@@ -12,10 +10,13 @@ import type { Quiet } from "../../freeze/adapters/consistent_reads.ts";
 import { keepMovedData } from "../../set_aside/adapters/entries.ts";
 import { noteLastPass } from "../../set_aside/adapters/sent_notes.ts";
 import { leave, noteAllSent } from "./moved_away.ts";
+import { adopt, putBack } from "@/tests/support/received_data.ts";
+import { PatchPair } from "@/tests/support/patch_pair.ts";
 
 const withMounts = needing("mount rights", "rsync", "python3");
 
 const { signal } = new AbortController();
+const HOUR_MS = 3_600_000;
 const sh = (line: string) => must(["sh", "-ec", line]);
 const read = (path: string) => Deno.readTextFileSync(path);
 
@@ -30,37 +31,30 @@ async function withNodes(run: (world: ReturnType<typeof worldIn>) => Promise<voi
     await run(world);
   } finally {
     Date.now = now;
-    await world.source.close();
+    await world.pair[Symbol.asyncDispose]();
     // A program of the last transfer may still be ending inside the mount.
     await sh(`umount --lazy ${world.data} 2>/dev/null || true; rm -r ${world.root}`);
   }
 }
 
 function worldIn(root: string) {
-  const logged: unknown[] = [];
-  const logger = { ...silentLogger, log: (...line: unknown[]) => void logged.push(line) };
-  const [source, target] = ["a", "b"].map((name) => {
-    const request = (_: string, path: string) =>
-      Promise.resolve(
-        Response.json(path.startsWith("/containers") ? [] : { DockerRootDir: `${root}/${name}` }),
-      );
-    return new NodeVolumes({ request } as unknown as EngineApi, `${root}/${name}`, logger);
-  }) as [NodeVolumes, NodeVolumes];
-  const own = `${root}/b/fleet-volumes`;
+  const pair = new PatchPair({ source: `${root}/a`, target: `${root}/b` });
+  const { source, target, own } = pair;
   let moments = 0;
-  const pass = async (names: string[], quiet: Quiet, store: "copies" | "incoming" = "copies") => {
-    const ticket = await source.offerAll(names, quiet, signal);
-    const last = quiet === "use" ? undefined : { at: new Date(++moments).toISOString(), from: "a" };
-    const parts = names.map((name) => ({ name, continues: true }));
-    const request = { parts, store, address: "127.0.0.1", ticket, first: !last, last };
-    await target.received.fetcher.fetchAll(request, () => {}, signal);
+  const pass = (names: string[], quiet: Quiet) => pair.patch(names, quiet);
+  /** Copies are an hour apart, so that the hour names each one. */
+  const copy = (...names: string[]) => {
+    const last = { at: new Date(++moments * HOUR_MS).toISOString(), from: "a" };
+    return pair.patch(names, "freeze", {}, { last });
   };
-  const copy = async (...names: string[]) => {
-    await pass(names, "use");
-    await pass(names, "freeze");
+  /** The id of the set-aside or previous copy with this number. */
+  const idOf = async (name: string, moment: number) => {
+    const hour = new Date(moment * HOUR_MS).toISOString().slice(0, 13);
+    const aside = await target.received.aside(signal);
+    return aside.find(({ id }) => id.startsWith(`${name}@${hour}`))!.id;
   };
   const place = (name: string) => `${own}/copies/${keyOf(own, name)}`;
-  return { root, data: `${root}/data`, own, source, target, pass, copy, place, logged };
+  return { root, data: `${root}/data`, own, pair, source, target, pass, copy, idOf, place };
 }
 
 const MAPPER = `
@@ -83,15 +77,14 @@ for (const [type, work] of ["the disk", "tmpfs"].flatMap((t) => [[t, "copy"], [t
       const [input, output] = [writer.stdin.getWriter(), writer.stdout.getReader()];
       const write = (text: string) =>
         input.write(new TextEncoder().encode(`${text}\n`)).then(() => output.read());
-      const store = work === "copy" ? "copies" : "incoming";
       await write("1st");
       await copy(data);
       await write("2nd");
-      await pass([data], "use", store);
+      if (work === "move") await pass([data], "use");
       await write("3rd");
       await sh(`cd ${data}; printf new >'#same'; touch -d @1 '#same'; chmod 600 mode
         mv x z; mv y x; mv z y`);
-      await pass([data], work === "copy" ? "freeze" : "unused", store);
+      await pass([data], work === "copy" ? "freeze" : "unused");
       await input.close();
       await output.cancel();
       const [now, old] = work === "copy"
@@ -116,29 +109,27 @@ assert not struct.unpack_from("I", answer, 72)[0] & 4, "the data is only in memo
 withMounts.test("moved data is on the disk when the target confirms it, and so is a copy", () =>
   withNodes(async ({ data, target, pass, place }) => {
     const checkOnDisk = (path: string) => must(["python3", "-c", IS_ON_DISK, path]);
-    await pass([data], "use");
     await sh(`seq 2000 >${data}/copied`);
     await pass([data], "freeze");
     await checkOnDisk(`${place(data)}/current/copied`);
-    await pass([data], "use", "incoming");
+    await pass([data], "use");
     await sh(`seq 2000 >${data}/moved`);
-    await pass([data], "unused", "incoming");
-    await target.received.adopt(data, "incoming", {}, signal);
+    await pass([data], "unused");
+    await adopt(target, data, "incoming");
     await checkOnDisk(`${data}/moved`);
   }));
 
 withMounts.test("the previous copy is kept, and can be put back", () =>
-  withNodes(async ({ data, target, copy }) => {
+  withNodes(async ({ data, target, copy, idOf }) => {
     for (const text of ["1st", "2nd", "3rd"]) {
       await sh(`printf ${text} >${data}/f`);
       await copy(data);
     }
     assert.deepEqual(await target.received.removeAside(signal), []);
-    const id = `${data}@${new Date(2).toISOString()}`;
+    const id = await idOf(data, 2);
     const aside = await target.received.aside(signal);
     assert.deepEqual(aside.map((each) => [each.id, each.kind]), [[id, "previous"]]);
-    await target.received.fetcher.fillFromAside(data, id, signal);
-    await target.received.adopt(data, "incoming", {}, signal);
+    await putBack(target, data, id);
     assert.equal(read(`${data}/f`), "2nd");
   }));
 
@@ -150,7 +141,7 @@ for (
   ]
 ) {
   withMounts.test(`the good copy of data that was ${title} outlasts later copies and a prune`, () =>
-    withNodes(async ({ data, target, copy }) => {
+    withNodes(async ({ data, target, copy, idOf }) => {
       const name = `${data}/db`;
       await sh(`mkdir ${name}; printf good >${name}/1; seq 9000 >${name}/2`);
       await copy(name);
@@ -159,15 +150,19 @@ for (
       await copy(name);
       await target.received.removeAside(signal);
       await target.expire(Date.now() + 2 * MOVED_KEPT_MS, signal);
-      await target.received.fetcher.fillFromAside(
-        name,
-        `${name}@${new Date(1).toISOString()}`,
-        signal,
-      );
-      await target.received.adopt(name, "incoming", {}, signal);
+      await putBack(target, name, await idOf(name, 1));
       assert.equal(read(`${name}/1`), "good");
     }));
 }
+
+Deno.test("a link to the outside is sent as a link", () =>
+  withNodes(async ({ root, data, copy, place }) => {
+    await sh(
+      `mkdir ${root}/private; echo secret >${root}/private/f; ln -s ../private ${data}/link`,
+    );
+    await copy(data);
+    assert.equal(Deno.readLinkSync(`${place(data)}/current/link`), "../private");
+  }));
 
 withMounts.test("a deleted folder is not copied, and its copy stays", () =>
   withNodes(async ({ data, copy, place }) => {
@@ -180,7 +175,7 @@ withMounts.test("a deleted folder is not copied, and its copy stays", () =>
   }));
 
 withMounts.test("if one folder is emptied and filled anew, the old copies of all are set aside", () =>
-  withNodes(async ({ data, target, copy }) => {
+  withNodes(async ({ data, target, copy, idOf }) => {
     const names = [`${data}/db`, `${data}/wal`];
     const fill = (text: string) => `for f in 1 2 3 4 5; do printf ${text} >db/$f; done`;
     await sh(`cd ${data}; mkdir db wal; ${fill("good")}; printf log >wal/1`);
@@ -190,10 +185,9 @@ withMounts.test("if one folder is emptied and filled anew, the old copies of all
     const aside = await target.received.aside(signal);
     assert.deepEqual(
       aside.map(({ id, kind }) => [id, kind]),
-      names.map((name) => [`${name}@${new Date(1).toISOString()}`, "copy"]),
+      [[await idOf(names[0]!, 1), "copy"], [await idOf(names[1]!, 1), "copy"]],
     );
-    await target.received.fetcher.fillFromAside(names[0]!, aside[0]!.id, signal);
-    await target.received.adopt(names[0]!, "incoming", {}, signal);
+    await putBack(target, names[0]!, aside[0]!.id);
     assert.equal(read(`${data}/db/1`), "good");
   }));
 
@@ -202,7 +196,7 @@ Deno.test("a failover first finishes a keep that was interrupted between two nam
     const [a, b] = [place(`${data}/a`), place(`${data}/b`)];
     await sh(`mkdir -p ${a}/current ${b}/current ${b}/next; printf new >${b}/next/f`);
     writeNote(`${own}/keeping/1`, [a, b].map((place) => ({ place, note: {} })));
-    await target.received.adopt(`${data}/b`, "copies", {}, signal);
+    await adopt(target, `${data}/b`, "copies");
     assert.equal(read(`${data}/b/f`), "new");
   }));
 
@@ -222,15 +216,15 @@ for (
       await sh(
         `mkdir -p "$(dirname '${file}')"; printf rows >'${file}'; printf x >${data}/other`,
       );
-      await pass([name], "use", "incoming");
-      await pass([name], "unused", "incoming");
+      await pass([name], "use");
+      await pass([name], "unused");
       await noteAllSent(source, [name], { move: "m", at: new Date(0).toISOString() }, signal);
       await leave(source, name, "another move", signal);
       assert.ok(exists(file));
       await leave(source, name, "m", signal);
       assert.ok(!exists(file));
       await sh(`mkdir -p "$(dirname '${file}')"; printf there >'${file}'`);
-      await target.received.adopt(name, "incoming", {}, signal);
+      await adopt(target, name, "incoming");
       assert.equal(read(file), "rows");
       if (name === data) assert.deepEqual(namesIn(data).sort(), ["f", "other"]);
       const counts = [];
@@ -310,7 +304,7 @@ Deno.test("data that is unchanged since a move has sent it is no obstacle, and e
 withMounts.test("a file that arrives on the source during the last pass stays in its place", () =>
   withNodes(async ({ root, data, source, pass }) => {
     await sh(`printf rows >${data}/f`);
-    await pass([data], "unused", "incoming");
+    await pass([data], "unused");
     await sh(`printf photo >${data}/late.jpg`);
     await later(root);
     await noteAllSent(source, [data], { move: "m", at: AT }, signal);
@@ -321,13 +315,13 @@ withMounts.test("a file that arrives on the source during the last pass stays in
 needing("mount rights", "mkfs.ext4").test(
   "sent data never expires if its disk was mounted anew, because a write can have lost its time",
   () =>
-    withNodes(async ({ root, data, source }) => {
+    withNodes(async ({ root, data, source, pass }) => {
       const name = `${data}/db`;
       const mount = `mount -o loop ${root}/image ${data}`;
       await sh(`truncate -s 32M ${root}/image; mkfs.ext4 -q ${root}/image; ${mount}`);
       await sh(`mkdir ${name}; printf rows >${name}/f`);
       await later(root);
-      await source.offerAll([name], "unused", signal);
+      await pass([name], "unused");
       await noteAllSent(source, [name], { move: "m", at: AT }, signal);
       const stateNow = async () =>
         (await source.received.presentData([{ name, sentAs: "m" }], signal))[0]!.state;
@@ -341,7 +335,7 @@ needing("mount rights", "mkfs.ext4").test(
 );
 
 Deno.test("a node describes folders, and refuses its own and the machine's", () =>
-  withNodes(async ({ root, data, source }) => {
+  withNodes(async ({ root, data, source, pass }) => {
     await sh(`cd ${data}; mkdir -p empty/lost+found; printf x >file; mkfifo pipe; ln -s /usr link`);
     const folders = ["empty", "file", "pipe", "missing"].map((name) => `${data}/${name}`);
     assert.deepEqual(
@@ -349,19 +343,8 @@ Deno.test("a node describes folders, and refuses its own and the machine's", () 
       [[true, false], [false, false], [false, true]],
     );
     await assert.rejects(
-      source.offerAll([`${data}/link`], "use", signal),
+      pass([`${data}/link`], "use"),
       /belongs to the machine/,
     );
-    await assert.rejects(source.offerAll([root], "use", signal), /fleet or the engine owns/);
-  }));
-
-withMounts.test("a transfer that succeeds logs no failure, although the target hangs up first", () =>
-  withNodes(async ({ data, source: { listener }, pass, logged }) => {
-    await sh(`echo one >${data}/file`);
-    const admit = listener.admit.bind(listener);
-    const closeWrite = () => Promise.reject(new Error("not connected"));
-    listener.admit = (serve) =>
-      admit((connection) => serve(Object.assign(connection, { closeWrite })));
-    await pass([data], "unused", "incoming");
-    assert.deepEqual(logged, []);
+    await assert.rejects(pass([root], "use"), /fleet or the engine owns/);
   }));

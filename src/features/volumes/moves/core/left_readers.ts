@@ -52,7 +52,7 @@ function readParts(view: View, task: Task, moving: readonly string[], from: stri
     const whole = moving.includes(part)
       ? part
       : moving.find((name) => goesWith(view, part, name, from));
-    return whole !== undefined && isOutsideReader(view, task, whole, from) ? { part, whole } : [];
+    return whole !== undefined && isOutsideReader(view, task, whole) ? { part, whole } : [];
   });
 }
 

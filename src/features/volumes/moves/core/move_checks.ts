@@ -1,6 +1,5 @@
 /** The checks that refuse the move of a volume or folder to another node. */
 import { FleetError } from "@/src/base/errors.ts";
-import { checkFloor } from "@/src/model/cluster/floor.ts";
 import { type Node, nodeName } from "@/src/model/nodes/node.ts";
 import { replicasOf } from "@/src/model/services/service.ts";
 import { slotName, type Task } from "@/src/model/tasks/task.ts";
@@ -35,6 +34,7 @@ import {
   isSharedFolder,
   labelsOf,
 } from "@/src/core/data/location/current_data.ts";
+import { hasOtherVersion, upgradeRefusal } from "@/src/model/upgrade/gate.ts";
 
 /**
  * Returns the node, after checking that it can send or receive a volume.
@@ -45,7 +45,7 @@ export function checkedNode(view: View, id: string): Node {
   const name = nodeName(node);
   const { Status: { State }, Description } = node;
   if (State !== "ready") throw new FleetError("unavailable", `node ${name} is ${State}`);
-  checkFloor(view, "moves of data", [id]);
+  if (hasOtherVersion(node)) throw upgradeRefusal(node, "moves of data");
   const problem = Description?.Volumes?.Problem;
   if (problem === undefined) return node;
   throw new FleetError("unavailable", `${name} cannot move volumes: ${problem}`);
@@ -112,7 +112,7 @@ function checkNoSlotsOnFormerNode(
 function checkNoOverlap(view: View, name: string, from: string, moving: readonly string[]): void {
   for (const task of view.tasksOfNode(from)) {
     // `checkNoReaderLeft` decides about a task of another stack that only reads the data.
-    if (isTerminal(task.Status.State) || isOutsideReader(view, task, name, from)) continue;
+    if (isTerminal(task.Status.State) || isOutsideReader(view, task, name)) continue;
     // A link would arrive without its target, so the paths of links count here too.
     const overlapping = [...dataNames(task), ...linkedOut(view, task.Spec, from)]
       .filter((other) => !moving.includes(other) && overlaps(other, name))

@@ -32,8 +32,6 @@ interface Outcome {
 /** A service on another node than the target. If it must stay there, `reason` says why. */
 type Stray = ReturnType<typeof straysOf>[number];
 
-const OLD_MANAGER = 'a manager is too old to move it: run "fleet upgrade --all"';
-
 /**
  * Says what the project's services without data do once the moves have ended. The result has
  * `Project` only if the project's home must become the target.
@@ -50,7 +48,6 @@ export function restOfProject(
 
   const outcomes = straysOf(after, stack, target, after.nowMs)
     .filter(({ service }) => !servicesWithData.includes(service.Spec.Name ?? ""))
-    .map((stray) => canMoveHome ? stray : { ...stray, reason: OLD_MANAGER })
     .map((stray) => outcomeOf(after, stray, target));
   const isWarning = ({ kind }: Outcome) => kind === "stays-with-warning";
   const report = {

@@ -8,7 +8,6 @@ import { find } from "@/src/core/control/lookup.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
 import { serviceOfSlot } from "@/src/core/data/location/task_data.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
-import { checkFloor } from "@/src/model/cluster/floor.ts";
 import { nodeName } from "@/src/model/nodes/node.ts";
 import { slotsOn } from "../../inventory/core/data_owners.ts";
 import { checkStackExists, servicesOf, stackDatasets } from "../../inventory/core/stack_data.ts";
@@ -54,7 +53,6 @@ export function tryStackMove(
   leaderMove?: OwnMove,
 ): StackMoveAnswer {
   const { tx } = context;
-  checkFloor(tx, "moves of data");
   checkStackExists(tx, stack);
   const target = find(tx, "node", to);
   const data = stackDatasets(tx, stack);

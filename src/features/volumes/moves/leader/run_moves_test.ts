@@ -24,6 +24,8 @@ const OFFER = {
   strangers: [],
 };
 
+const FETCHED = { Bytes: 1, Labels: [], PauseMs: 0, Patch: { Sizes: [], AfterMs: 0, WorkMs: 0 } };
+
 /** Sets up a leader, its store and two nodes. `node1` holds the volumes with these `names`. */
 function world(
   answer: (nodeId: string, what: string, name: string, query: URLSearchParams) => Promise<unknown>,
@@ -66,7 +68,7 @@ function world(
       if (what === "data-offer") return OFFER;
       if (what === "data-present") return result ?? [];
       if (what === "data-replace" || what === "data-tasks") return [];
-      return what === "data-fetch" ? { Bytes: 1, Labels: [] } : result ?? null;
+      return what === "data-fetch" ? FETCHED : result ?? null;
     }));
   const lead = () => {
     const leading = new AbortController();
@@ -283,7 +285,7 @@ Deno.test("a move does not take a removed target for an old node", async () => {
   stop();
 });
 
-Deno.test("a move to a node below the floor is refused", async () => {
+Deno.test("a move to a node of another version is refused", async () => {
   const { beginMove, store, clock } = world(() => Promise.resolve());
   const tx = new Transaction(store, clock.now());
   const Description = { Hostname: "node2", Levels: { kernel: 4, volumes: 4 }, Volumes: {} };
@@ -292,13 +294,13 @@ Deno.test("a move to a node below the floor is refused", async () => {
   await assert.rejects(beginMove("node2"), /node node2 has a version .*fleet upgrade --all/);
 });
 
-Deno.test("a stored move to a node of 0.1.0 fails, and its data stays", async () => {
+Deno.test("a stored move to a node of another version fails, and its data stays", async () => {
   const { beginMove, store, clock, lead, volume } = world(() => Promise.resolve());
   await beginMove("node2");
   const tx = new Transaction(store, clock.now());
   tx.update("node", {
     ...store.get("node", "node2")!,
-    Description: { Hostname: "node2", Volumes: {} },
+    Description: { Hostname: "node2", Levels: { kernel: 4 }, Volumes: {} },
   });
   store.apply(store.index + 1, tx.changes());
   const stop = lead();

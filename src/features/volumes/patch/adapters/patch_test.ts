@@ -14,6 +14,7 @@ import {
 import { needing } from "@/tests/support/needs.ts";
 import { type PairOptions, PatchPair, withoutMargin } from "@/tests/support/patch_pair.ts";
 import { randomChanger } from "@/tests/support/random_changes.ts";
+import { copyFolder } from "../../transfer/adapters/local_rsync.ts";
 
 const withMounts = needing("mount rights", "python3", "rsync");
 const MIB = 1024 * 1024;
@@ -206,12 +207,9 @@ withMounts.test("an attribute that the target cannot store is not called a full 
 withMounts.test("a copy that rsync has made goes on without being sent again", () =>
   withPair(async ({ sh, pair, names, checkCopy }) => {
     await sh(`${fill("data/a/db", 4)}; ln data/a/db data/b/link; echo old >data/a/small`);
-    for (const quiet of ["use", "freeze", "use", "freeze"] as const) {
-      const ticket = await pair.source.offerAll(names, quiet, signal);
-      const last = quiet === "use" ? undefined : { at: new Date().toISOString(), from: "a" };
-      const parts = names.map((name) => ({ name, continues: true }));
-      const request = { parts, store: "copies", address: "127.0.0.1", ticket, last } as const;
-      await pair.target.received.fetcher.fetchAll({ ...request, first: !last }, () => {}, signal);
+    for (const name of names) {
+      await sh(`mkdir -p ${pair.directoryOf(name)}`);
+      await copyFolder(name, `${pair.directoryOf(name)}/current`, { signal });
     }
     for (const block of [3, 300]) {
       await sh(poke("data/a/db", block));

@@ -4,7 +4,7 @@ import { separateAside } from "../../copies/adapters/shared_files.ts";
 import { nothingReceived } from "./incoming_stores.ts";
 import { exists, firstFolder } from "../../disks/adapters/folders.ts";
 import { copyNote, currentCopy, landingOf, openLosses } from "../../copies/adapters/kept_copies.ts";
-import { contentOf, readNote } from "../../disks/adapters/own_folder.ts";
+import { contentOf } from "../../disks/adapters/own_folder.ts";
 import { marker, ownOf, type Store } from "./receive_requests.ts";
 import type { Replacement } from "../../replace/adapters/replacement_job.ts";
 import type { Origin } from "../../replace/adapters/source.ts";
@@ -22,7 +22,7 @@ export function adoptionJob(
   endCopy: (name: string, directory: string) => Promise<void>,
 ): Replacement {
   // An earlier call may have adopted the data without the leader getting the answer.
-  const pending = [...directories].filter(([, directory]) => awaitsAdoption(store, directory));
+  const pending = [...directories].filter(([, directory]) => !exists(marker(directory, "adopted")));
   const pendingDirectories = pending.map(([, directory]) => directory);
   const origins = originsOf(store, pending);
   // The received trees are renamed into place (`isMovable`). Afterwards, the `receipts` mark the
@@ -63,16 +63,6 @@ async function separateFromAside(
     openLosses(`${own}/copies/${basename(directory)}`)
   );
   await separateAside(own, { trees, scratch: `${first}/separating`, losses }, signal);
-}
-
-/**
- * Whether the data must still be put in place. An adoption leaves a receipt file with its time. An
- * empty receipt, as older agents wrote it, counts only if the received data is gone too.
- */
-function awaitsAdoption(store: Store, directory: string): boolean {
-  const receipt = marker(directory, "adopted");
-  if (!exists(receipt)) return true;
-  return !!receivedTree(store, directory) && readNote(receipt) === undefined;
 }
 
 /** Where the received data of each name is. Names without received data are left out. */

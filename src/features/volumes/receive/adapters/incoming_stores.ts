@@ -7,7 +7,7 @@ import { NewestWins } from "@/src/base/newest_wins.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import { finishKeeping } from "../../copies/adapters/rotate_copies.ts";
 import { keyOf } from "../../disks/adapters/own_folder.ts";
-import { marker, MARKERS, type Store } from "./receive_requests.ts";
+import type { Store } from "./receive_requests.ts";
 import type { Swaps } from "../../replace/adapters/swaps.ts";
 
 export const nothingReceived = (name: string): FleetError =>
@@ -66,12 +66,6 @@ export class Stores {
     const own = await this.ownFolder(signal);
     const folder = `${own}/${store}/${keyOf(own, name)}`;
     await Deno.mkdir(folder, { recursive: true, mode: 0o700 });
-    // A marker is a file beside the directory that records a fact about the received data.
-    for (const kind of MARKERS) {
-      // Older agents put a dot before the marker's name.
-      const old = await Deno.lstat(`${folder}.${kind}`).catch(() => undefined);
-      if (old?.isFile) await Deno.rename(`${folder}.${kind}`, marker(folder, kind)).catch(() => {});
-    }
     return folder;
   }
 }

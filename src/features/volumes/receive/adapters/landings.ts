@@ -7,35 +7,43 @@ import { exists, firstFolder } from "../../disks/adapters/folders.ts";
 import { landingOf, removeCopy } from "../../copies/adapters/kept_copies.ts";
 import type { LocalData } from "../../inventory/adapters/local_data.ts";
 import { writeNote } from "../../disks/adapters/own_folder.ts";
-import type { Landing } from "../../transfer/adapters/pull_part.ts";
-import { beginCopy, beginMove, type FetchAll, marker, ownOf } from "./receive_requests.ts";
+import {
+  beginCopy,
+  beginMove,
+  type FetchAll,
+  marker,
+  ownOf,
+  type Store,
+} from "./receive_requests.ts";
 import { checkSpace } from "./space.ts";
 import { checkReplaceable } from "../../replace/adapters/read_only_paths.ts";
 import { makeWorkFolder, newWorkPath, workParentFor } from "../../disks/adapters/work_folders.ts";
 import { below } from "../../disks/adapters/byte_paths.ts";
 import type { Replacer } from "../../replace/adapters/replacer.ts";
-import { removeLag } from "../../patch/adapters/target/lag.ts";
 import type { Stores } from "./incoming_stores.ts";
 
-/** Its `directory` is the landing, which is not always in fleet's own folder. */
-export interface NamedLanding extends Landing {
+/** Where one volume or folder arrives. */
+export interface NamedLanding {
   /** The volume's name, or the folder's path. */
   readonly name: string;
+  /** The folder with the tree `next`. It is not always in fleet's own folder. */
+  readonly directory: string;
+  /** An older copy of the same data. Unchanged files are hard-linked from it; it never changes. */
+  readonly olderCopy: string | undefined;
+  readonly checkSpace: (bytes: number) => Promise<void>;
 }
 
 export interface LandingContext {
   readonly stores: Stores;
   readonly replacer: Replacer;
   readonly localData: LocalData;
-  /** By the path of a tree, the source's file listing that the tree was last compared with. */
-  readonly bases: Map<string, string>;
 }
 
 /** Prepares the directory in which one volume or folder arrives. */
 export async function prepareLanding(
   context: LandingContext,
   part: FetchAll["parts"][number],
-  { store, first, isPatch = false }: Pick<FetchAll, "store" | "first" | "isPatch">,
+  store: Store,
   signal: AbortSignal,
 ): Promise<NamedLanding> {
   const { name, continues } = part;
@@ -46,26 +54,20 @@ export async function prepareLanding(
   // This marker says that the received data was put in place, which is not true of the new data.
   await Deno.remove(marker(directory, "adopted")).catch(() => {});
   // Both calls clear away earlier data that this transfer must not build on.
-  if (store === "copies" && first) await beginCopy(directory, part, isPatch);
+  if (store === "copies") await beginCopy(directory, part);
   if (store === "incoming") await beginMove(directory, continues);
   const folder = store === "incoming"
     ? await ensureLanding(context, directory, name, path, signal)
     : directory;
   const next = `${folder}/next`;
-  // rsync changes the trees without a note of what it does.
-  if (!isPatch) await removeLag(folder);
   const own = ownOf(directory);
   const standbyCopy = `${own}/copies/${basename(directory)}/current`;
-  if (!exists(next)) context.bases.delete(next);
   // `continues` says that this node's standby copy is an older state of the incoming data.
   const olderCopy = continues ? firstFolder(standbyCopy) : undefined;
-  // The pass starts from what an earlier pass has brought, or else from the older copy.
-  const startingTree = firstFolder(next) ?? olderCopy;
   return {
     name,
     directory: folder,
     olderCopy,
-    base: context.bases.get(startingTree ?? "") ?? "",
     // The trees `held` have much of the data already, so that much needs no new room.
     checkSpace: (bytes) => checkSpace(name, { own, folder, bytes, held: [next, standbyCopy] }),
   };

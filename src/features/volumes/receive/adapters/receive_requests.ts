@@ -33,10 +33,6 @@ export interface FetchAll {
   readonly store: Store;
   readonly address: string;
   readonly ticket: Ticket;
-  /** True for the first pass of a transfer. A move copies the volume in several passes. */
-  readonly first: boolean;
-  /** Set if the source sends a patch. A node of 0.6.0 runs rsync instead. */
-  readonly isPatch?: boolean | undefined;
   /**
    * Set for the last pass, while the source's containers are frozen or stopped. `at` is the time of
    * the copy, and `from` is the id of the source node.
@@ -48,22 +44,20 @@ export interface FetchAll {
  * The kinds of {@link marker}. `adopted`: the received data has become the volume's data.
  * `separate`: the received data shares no hard-linked files with this node's standby copy.
  */
-export const MARKERS = ["adopted", "separate"] as const;
+type MarkerKind = "adopted" | "separate";
 
 /**
  * The path of a marker: a small file beside `directory`. The marker's presence records a
  * fact about the received data. Volume names cannot contain `@`, so a marker never collides with a
  * volume's folder.
  */
-export const marker = (directory: string, kind: typeof MARKERS[number]): string =>
-  `${directory}@${kind}`;
+export const marker = (directory: string, kind: MarkerKind): string => `${directory}@${kind}`;
 
 /** Returns fleet's own folder, which holds the stores, for a `directory` at `OWN/STORE/KEY`. */
 export const ownOf = (directory: string): string => dirname(dirname(directory));
 
 /**
- * Prepares to receive a standby copy in the folder `next`. A leftover `next` has hard links into
- * `current`, through which rsync would damage the earlier copy. So only a patch builds on it.
+ * Prepares to receive a standby copy in the folder `next`.
  *
  * If `continues` is false, `current` is unrelated to the incoming data and must go. It is deleted
  * if another node also has its data (`isSpare`), and set aside otherwise.
@@ -71,11 +65,9 @@ export const ownOf = (directory: string): string => dirname(dirname(directory));
 export async function beginCopy(
   directory: string,
   { name, continues, isSpare = false }: FetchAll["parts"][number],
-  isPatch: boolean,
 ): Promise<void> {
-  if (!exists(`${directory}/current`) || (continues && isPatch)) return;
+  if (!exists(`${directory}/current`) || continues) return;
   await removeTree(`${directory}/next`);
-  if (continues) return;
   if (isSpare) await removeCopy(directory);
   else await setCopyAside(ownOf(directory), name, directory);
   await Deno.mkdir(directory, { recursive: true, mode: 0o700 });

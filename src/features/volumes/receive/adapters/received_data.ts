@@ -98,7 +98,7 @@ export class ReceivedData {
   async restore(step: ReplaceStep, job: Replacement, signal: AbortSignal): Promise<PartResult[]> {
     if (step === "plan" || step === "drop") return await this.replace(step, job, signal);
     const names = await this.#notAdopted(job, signal);
-    // An older leader or a failed move can have left data, which only takes room.
+    // A failed move can have left data, which only takes room.
     for (const name of job.names) await this.drop(name, "incoming", signal);
     const beforeSwap = async () => {
       const mayBeLastCopy = true;
@@ -114,7 +114,7 @@ export class ReceivedData {
 
   /**
    * Returns the names of the job's volumes and folders that must still be restored. It leaves out
-   * data that an older leader (below level 4) has already restored, and folders inside such data. A
+   * data with a receipt of this job's adoption, and folders inside such data. A
    * second replacement would set the restored data aside, as if it were the person's own.
    */
   async #notAdopted({ at, names }: Replacement, signal: AbortSignal): Promise<readonly string[]> {

@@ -1,11 +1,8 @@
-/**
- * Protects the disk of a node that receives data: checks the free space before a transfer, and
- * deletes the partial data of a transfer that has filled the disk.
- */
-import { FleetError, messageOf } from "@/src/base/errors.ts";
+/** Checks that data fits on the disk of the node that will get it. */
+import { FleetError } from "@/src/base/errors.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import { asideBytesOn } from "../../set_aside/adapters/entries.ts";
-import { discardTree, DISK_FULL, sizeOf } from "../../disks/adapters/folders.ts";
+import { sizeOf } from "../../disks/adapters/folders.ts";
 import { diskOf, roomAt } from "../../disks/adapters/path_facts.ts";
 import { roomText } from "../../disks/room_text.model.ts";
 
@@ -51,24 +48,4 @@ export async function checkSpace(
     `${dataTitle(name)} ${shortage} on this node: make room on it`,
     { facts: { lacksRoom: true } },
   );
-}
-
-/**
- * Throws the error of a failed transfer. If the disk is full, deletes the partial data, so that the
- * node's other services have space again. The error is then of the kind `invalid`, which is not
- * retried: a retry would only fill the disk again.
- */
-export async function failTransfer(
-  error: unknown,
-  parts: readonly { readonly name: string; readonly directory: string }[],
-): Promise<never> {
-  if (!messageOf(error).includes(DISK_FULL)) throw error;
-  // The partial data is in its subfolder `next`, and an earlier pass's data can be in `before`.
-  for (const { directory } of parts) {
-    for (const tree of ["next", "before"]) await discardTree(`${directory}/${tree}`);
-  }
-  const titles = parts.map(({ name }) => dataTitle(name)).join(" with ");
-  throw new FleetError("invalid", `the disk is full: ${titles} does not fit on this node`, {
-    facts: { lacksRoom: true },
-  });
 }

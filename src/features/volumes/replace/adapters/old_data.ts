@@ -121,8 +121,7 @@ function newTreePath(ownFolder: string, entry: string, parent: string): string {
 
 /**
  * Writes the entry's note with the paths of its trees. One tree with all the data goes into the
- * field `parked`, and anything else into `pieces`. Older versions know only `parked`, and so never
- * take a piece for the whole data.
+ * field `parked`, and anything else into `pieces`.
  */
 function writePieces(entry: string, note: AsideNote, pieces: Pieces): void {
   const isWhole = isOneWholeTree(note, Object.keys(pieces).length);

@@ -35,8 +35,8 @@ export function outcomeOf(ownFolder: string, name: string, at: string): Outcome 
 }
 
 /**
- * The result for data that the job has put in place already. If there is no note, an older agent
- * did the work, and those always kept all old data.
+ * The result for data that the job has put in place already. Without a note, all old data was
+ * kept.
  */
 export const earlierResult = (ownFolder: string, name: string, at: string): PartResult =>
   outcomeOf(ownFolder, name, at)?.result ?? { name, bytes: 0, kept: "whole" };

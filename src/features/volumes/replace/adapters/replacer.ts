@@ -10,7 +10,7 @@ import type { PartResult, ReplaceStep } from "../model/replacement.ts";
 import { noRoomForOldFiles, type Plan } from "./area_plan.ts";
 import { type Area, areasOf } from "./areas.ts";
 import { areStillUnchanged } from "./compare_with_source.ts";
-import { removeOldStaging } from "./old_journals.ts";
+import { removeOldStaging } from "./old_files_journals.ts";
 import { type Outcome, outcomeOf } from "./outcomes.ts";
 import { resultsOf } from "./part_results.ts";
 import { realPath } from "../../disks/adapters/path_facts.ts";
@@ -153,7 +153,7 @@ export class Replacer {
     }
 
     await this.#closeJobs((other) => isIdle(other) && shareData(other.names, names));
-    // Versions up to 0.3.0 can have left staged data beside these paths.
+    // No record names staged data beside a path, so only a job on that path can free its room.
     for (const target of layout.targets) await removeOldStaging(target.path);
     const planning = { ownFolder, source, readsContents: true, mayOverwrite, signal };
     const plan = await planAreas(layout.areas, planning);

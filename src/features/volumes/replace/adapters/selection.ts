@@ -109,7 +109,6 @@ function countBytes({ inode, bytes }: Entry, countedInodes: Set<string>): number
   return bytes;
 }
 
-/** Before 0.5.0, a backup did not follow a link in the place of a volume's folder. */
 function onlyLinkSaved(area: Area): FleetError {
   const title = dataTitle(area.name);
   return new FleetError(

@@ -7,7 +7,6 @@ import { dataTitle, isFolder, overlaps } from "@/src/model/data/task_data.ts";
 import type { AsideNote } from "../../set_aside/adapters/entries.ts";
 import type { EngineVolumes } from "../../inventory/adapters/engine_volumes.ts";
 import { exists, removeTree } from "../../disks/adapters/folders.ts";
-import { notesIn } from "../../disks/adapters/own_folder.ts";
 import { isWithin } from "../../disks/adapters/byte_paths.ts";
 import { areasOf } from "./areas.ts";
 import { type Folders, foldersOf } from "./entries.ts";
@@ -30,7 +29,7 @@ import {
   removeWorkFolders,
 } from "./swap_records.ts";
 import { tidyAsideAfterSwap } from "./old_data.ts";
-import { finishOldJournal, namesOfOldJournal } from "./old_journals.ts";
+import { convertOldFiles, type Unconverted } from "./old_files.ts";
 import { outcomeReceipt } from "./outcomes.ts";
 import { realPath } from "../../disks/adapters/path_facts.ts";
 import { newWorkPath, workParentFor } from "../../disks/adapters/work_folders.ts";
@@ -53,7 +52,7 @@ interface Unfinished {
   /** The volumes and folders that the journal changes. */
   readonly names: readonly string[];
   readonly error?: unknown;
-  /** Set after a failure, unless the journal is from 0.3.0 or older. */
+  /** Set after a failure. */
   readonly journal?: Journal;
 }
 
@@ -64,6 +63,8 @@ export class Swaps {
   readonly #openRecords = new Set<string>();
   /** By the path of the record. */
   readonly #unfinished = new Map<string, Unfinished>();
+  /** Undefined until the first recovery has converted the old files. */
+  #unconverted: readonly Unconverted[] | undefined;
   #recovering: Promise<void> | undefined;
 
   constructor(engine: EngineVolumes, faults?: Faults) {
@@ -88,17 +89,8 @@ export class Swaps {
 
   /** One broken disk must not block all other data, so a failure waits for the next attempt. */
   async #recover(ownFolder: string): Promise<void> {
-    const errors: unknown[] = [];
-    // Versions up to 0.3.0 kept their journals in the folder `swaps`.
-    for (const file of notesIn(`${ownFolder}/swaps`)) {
-      try {
-        await finishOldJournal(file);
-        this.#unfinished.delete(file);
-      } catch (error) {
-        this.#unfinished.set(file, { names: namesOfOldJournal(file), error });
-        errors.push(error);
-      }
-    }
+    if (this.#unconverted?.length !== 0) this.#unconverted = await convertOldFiles(ownFolder);
+    const errors = this.#unconverted.map(({ error }) => error);
     const abandoned = recordsIn(ownFolder).filter((record) => !this.#openRecords.has(record));
     for (const record of abandoned) {
       const ending = hasJournal(record)
@@ -117,6 +109,8 @@ export class Swaps {
    * @throws FleetError unavailable while an unfinished journal changes some of the data
    */
   checkWhole(names: readonly string[], successor?: JobIdentity): void {
+    const unconverted = this.#unconverted?.find((old) => changesAny(old, names));
+    if (unconverted) throw unconverted.error;
     const superseded = successor ? this.#recordsSupersededBy(successor) : [];
     for (const [record, unfinished] of this.#unfinished) {
       const name = names.find((name) => changesData(unfinished, name));
@@ -128,9 +122,8 @@ export class Swaps {
 
   /** Whether an unfinished journal changes some of the data. */
   hasJournalOf(names: readonly string[]): boolean {
-    return this.#unfinished.values().some((unfinished) =>
-      names.some((name) => changesData(unfinished, name))
-    );
+    return [...this.#unfinished.values(), ...this.#unconverted ?? []]
+      .some((unfinished) => changesAny(unfinished, names));
   }
 
   /** The records of the failed journals that this job may give up. */
@@ -240,6 +233,9 @@ export class Swaps {
 
 const changesData = (unfinished: Unfinished, name: string): boolean =>
   unfinished.names.some((swapped) => overlaps(name, swapped));
+
+const changesAny = (unfinished: Unfinished, names: readonly string[]): boolean =>
+  names.some((name) => changesData(unfinished, name));
 
 /**
  * A job may give up a journal that lacks its new data, if the job replaces all of that data anyway.

@@ -1,7 +1,6 @@
 /** The dry run of a replacement of data, for the plan that a person sees before the job starts. */
 import { messageOf } from "@/src/base/errors.ts";
 import { isTemporary } from "@/src/base/retry.ts";
-import { isBelowFloor } from "@/src/model/cluster/floor.ts";
 import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
 import { type Node, nodeName } from "@/src/model/nodes/node.ts";
 import { type RoomPlan, roomPlan } from "../model/old_data_words.ts";
@@ -12,8 +11,8 @@ import { REPLACE_CALLS } from "../model/replace_calls.ts";
 const PLAN_MS = 10 * 60_000;
 
 /**
- * Asks the nodes what their disks have room for, and changes nothing. Older nodes cannot tell, and
- * are not asked. `Problems` has the reasons why the job cannot run.
+ * Asks the nodes what their disks have room for, and changes nothing. `Problems` has the reasons
+ * why the job cannot run.
  */
 export async function planRoom(
   link: NodeLink,
@@ -24,7 +23,7 @@ export async function planRoom(
   const problems: string[] = [];
   const unchecked: string[] = [];
   const results = await Promise.all(shares.map(async ({ nodeId, node, request }) => {
-    if (!node || isBelowFloor(node)) return [];
+    if (!node) return [];
     try {
       return await callNode(
         link,

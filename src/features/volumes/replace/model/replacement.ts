@@ -59,7 +59,7 @@ export const ReplaceRequest = obj({
   mayOverwrite: opt(bool),
   /**
    * Set for the undo of an update, which can ask nobody for consent. Files without room then go to
-   * the engine's disk. A node below level 5 waits for room instead.
+   * the engine's disk.
    */
   isUndo: opt(bool),
   /** Set after the loss of all machines. The node need not have the mounts of the lost one. */

@@ -5,26 +5,18 @@
 import { FleetError } from "@/src/base/errors.ts";
 import { clockStepsMs, steppedTime, timeAfterSteps } from "@/src/model/cluster/clock_steps.ts";
 import { timeMs, timeText } from "@/src/model/meta.ts";
-import { COPY_LOSS_LEVEL, type CopyLosses } from "@/src/model/data/data_loss.ts";
-import {
-  COPY_PACE_LEVEL,
-  type CopyPlan,
-  type Volume,
-  type VolumeCopy,
-  type VolumePlace,
-} from "@/src/model/data/volume.ts";
+import type { CopyLosses } from "@/src/model/data/data_loss.ts";
+import type { CopyPlan, Volume, VolumeCopy, VolumePlace } from "@/src/model/data/volume.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";
-import { checkCopyIntervalKnown } from "@/src/core/control/manager_versions.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
 import { saveVolume } from "@/src/core/control/volume_places.ts";
 import { findVolume, storedSentence } from "../../inventory/core/volume_records.ts";
-import { checkCopyTimes, STANDBY_LEVEL } from "@/src/model/stacks/standby.ts";
+import { checkCopyTimes } from "@/src/model/stacks/standby.ts";
 import { placeOn } from "@/src/core/data/location/places.ts";
 import { appsCovering } from "@/src/core/data/standby/covered_data.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
-import { managerBelow } from "@/src/model/levels.ts";
 import type { View } from "@/src/model/view.ts";
-import { FAILED_COPIES_LEVEL, MAX_FAILED_COPIES } from "@/src/model/data/planned_stop.ts";
+import { MAX_FAILED_COPIES } from "@/src/model/data/planned_stop.ts";
 import { COPY_WARNING_MS } from "./failover_problems.ts";
 
 const MAX_COPIES = 5;
@@ -59,7 +51,6 @@ export function planCopies(
     );
   }
   checkCopyTimes(next);
-  checkCopyIntervalKnown(tx, next.EveryMs);
   tx.update("volume", { ...volume, ...(next.Count > 1 ? { CopyPlan: next } : {}) });
   return null;
 }
@@ -75,7 +66,7 @@ export function recordCopy(
 ): null {
   const copy = args.copy && notAfter(afterSteps(tx, args.copy, args.stepsMs), nowMs);
   const { name, problem, lacksRoom, failedLastFrom, lost, others = {}, settled = {} } = args;
-  const losses = managerBelow(tx, "volumes", COPY_LOSS_LEVEL) ? [] : args.losses ?? [];
+  const losses = args.losses ?? [];
   const sizes: [string, number][] = [[name, copy?.Bytes ?? 0], ...Object.entries(others)];
   for (const [volumeName, Bytes] of sizes) {
     const found = tx.get("volume", volumeName);
@@ -88,13 +79,13 @@ export function recordCopy(
       Places: volume.Places.map((place) =>
         place.NodeID === copy?.From
           ? withLastCopy(withoutExpiredWarning(place, nowMs), copy.NodeID, settled[volumeName])
-          : withFailedCopy(tx, place, failedLastFrom)
+          : withFailedCopy(place, failedLastFrom)
       ),
       Copies: copy
-        ? [...otherCopies, { ...storableCopy(tx, copy), Bytes, ...lossOf(volumeName, losses) }]
+        ? [...otherCopies, { ...copy, Bytes, ...lossOf(volumeName, losses) }]
         : otherCopies,
       ...(problem === undefined ? {} : { CopyProblem: storedSentence(problem) }),
-      ...(lacksRoom && !managerBelow(tx, "volumes", STANDBY_LEVEL) && { CopyLacksRoom: true }),
+      ...(lacksRoom && { CopyLacksRoom: true }),
     });
   }
   return null;
@@ -128,7 +119,6 @@ export function correctedVolumes(
   view: View,
   { nodeId, states }: ControlArgs<"volume.copies-checked">,
 ): Volume[] {
-  const losses = managerBelow(view, "volumes", COPY_LOSS_LEVEL) ? [] : states.Lost;
   return states.Copies.flatMap(({ Name, At }) => {
     const volume = view.get("volume", Name);
     const copy = volume?.Copies?.find(({ NodeID }) => NodeID === nodeId);
@@ -137,7 +127,7 @@ export function correctedVolumes(
     const others = volume.Copies!.filter((other) => other !== copy);
     if (At === undefined) return [{ ...volume, Copies: others }];
     const { Lost: stored, ...rest } = copy;
-    const found = lossOf(Name, losses);
+    const found = lossOf(Name, states.Lost);
     if (found.Lost?.GoodAt === stored?.GoodAt) return [];
     return [{ ...volume, Copies: [...others, { ...rest, ...found }] }];
   });
@@ -146,12 +136,6 @@ export function correctedVolumes(
 function lossOf(name: string, losses: CopyLosses): Pick<VolumeCopy, "Lost"> {
   const loss = losses.find(({ Name }) => Name === name);
   return loss ? { Lost: { Kind: loss.Kind, GoodAt: loss.GoodAt } } : {};
-}
-
-/** An older manager would forget the copy's costs. */
-function storableCopy(view: View, copy: VolumeCopy): VolumeCopy {
-  const { Costs: _, ...withoutCosts } = copy;
-  return managerBelow(view, "volumes", COPY_PACE_LEVEL) ? withoutCosts : copy;
 }
 
 /** A step of the clock has moved the stored copies, but not one that was running. */
@@ -184,10 +168,9 @@ function withLastCopy(
 }
 
 /** Counts a failed last copy from the node `from`, so that its shutdown stops waiting. */
-function withFailedCopy(view: View, place: VolumePlace, from: string | undefined): VolumePlace {
+function withFailedCopy(place: VolumePlace, from: string | undefined): VolumePlace {
   const { NodeID, Stop } = place;
   if (NodeID !== from || Stop?.SettledAt === undefined) return place;
-  if (managerBelow(view, "volumes", FAILED_COPIES_LEVEL)) return place;
   const FailedCopies = Math.min((Stop.FailedCopies ?? 0) + 1, MAX_FAILED_COPIES);
   return { ...place, Stop: { ...Stop, FailedCopies } };
 }

@@ -13,7 +13,6 @@ import {
   hasOtherData,
 } from "@/src/core/data/failover/copied_sets.ts";
 import { placeOn, slotsWithDataOn, timeOfUse } from "@/src/core/data/location/places.ts";
-import { managerBelow } from "@/src/model/levels.ts";
 import type { View } from "@/src/model/view.ts";
 import { hasLeft, hasStopped } from "@/src/core/data/failover/stopped_writers.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
@@ -34,9 +33,6 @@ import { checkIdle } from "@/src/core/data/jobs/reservation.ts";
 import { controlFeatures } from "@/src/core/control/feature.ts";
 import { isReady } from "@/src/core/data/location/reach.ts";
 import { droppedFolders, droppedText } from "@/src/core/data/location/current_data.ts";
-
-/** The level that all managers need for `FromCopy.DownAt`. */
-const DOWN_AT_LEVEL = 7;
 
 /**
  * Assigns the copies on the node `nodeId` to the tasks whose data is lost, for all their volumes at
@@ -116,7 +112,7 @@ function lossMarks(
   const { set, nodeId } = request;
   if (isInUse(view, set)) return { MayRunOn: set.from };
   if (hasEveryWrite(view, set, nodeId)) return { HasEveryWrite: true };
-  // The node is unknown if an older version has recorded the loss.
+  // The node is unknown if only copies are on record.
   const isNodeKnown = set.from !== "";
   const mayStillWrite = isNodeKnown && !isReady(view, set.from) && !isProvenStopped(view, request);
   return mayStillWrite ? { MayRunOn: set.from } : {};
@@ -125,7 +121,7 @@ function lossMarks(
 function downMark(view: View, nodeId: string): { DownAt?: string } {
   const node = view.get("node", nodeId);
   const DownAt = node?.Status.State === "down" ? node.DownSince : undefined;
-  return DownAt && !managerBelow(view, "volumes", DOWN_AT_LEVEL) ? { DownAt } : {};
+  return DownAt ? { DownAt } : {};
 }
 
 /** Whether the lease has run out. For an automatic failover, a node that has left counts too. */

@@ -6,11 +6,8 @@ import { serviceOfSlot } from "@/src/core/data/location/task_data.ts";
 import { overlaps } from "@/src/model/data/task_data.ts";
 import { timeMs, timeText } from "@/src/model/meta.ts";
 import type { View } from "@/src/model/view.ts";
-import { knowsCall } from "@/src/model/calls/node_call.ts";
-import { DATA_CALLS } from "../../jobs/data_calls.model.ts";
-import { callWithRetries, type JobLink } from "../../jobs/job_link.calls.ts";
+import type { JobLink } from "../../jobs/job_link.calls.ts";
 import { replaceOnNodes } from "../../replace/calls/replace_steps.ts";
-import { REPLACE_CALLS } from "../../replace/model/replace_calls.ts";
 
 /**
  * The copies that a failover has chosen, and that a ready node must still put in place. `at` is the
@@ -30,24 +27,14 @@ export function pendingAdoptions(view: View): { name: string; nodeId: string; at
   );
 }
 
-/**
- * Makes the node's copies the data of their volumes. A node before 0.4.0 gets the older call,
- * because the app is down and cannot wait for an upgrade.
- */
+/** Makes the node's copies the data of their volumes. */
 export async function adoptCopies(
   link: JobLink,
   { nodeId, at }: { readonly nodeId: string; readonly at: string },
   names: readonly string[],
 ): Promise<void> {
-  if (knowsCall(link.store.get("node", nodeId), REPLACE_CALLS["data-replace"])) {
-    const request = { at, source: "copies", parts: names.map((name) => ({ name })) } as const;
-    await replaceOnNodes(link, "replace", [{ nodeId, request }]);
-    return;
-  }
-  const outermost = names.filter((name) => !names.some((outer) => name.startsWith(`${outer}/`)));
-  for (const name of outermost) {
-    await callWithRetries(link, nodeId, DATA_CALLS["volume-adopt"], { name, store: "copies" });
-  }
+  const request = { at, source: "copies", parts: names.map((name) => ({ name })) } as const;
+  await replaceOnNodes(link, "replace", [{ nodeId, request }]);
 }
 
 /**

@@ -1,6 +1,5 @@
 /** Asks a node what it really has of some standby copies, because only that node can know. */
 import { callNode } from "@/src/model/calls/call_node.ts";
-import { knowsCall } from "@/src/model/calls/node_call.ts";
 import type { VolumeWork } from "../../jobs/volume_work.leader.ts";
 import { type CopyStates, DATA_CALLS } from "../../jobs/data_calls.model.ts";
 import { correctedVolumes } from "../core/copy_records.ts";
@@ -13,8 +12,8 @@ interface Question {
 }
 
 /**
- * Returns the node's answer, and corrects the records that it contradicts. Undefined if the node is
- * too old or gives no answer.
+ * Returns the node's answer, and corrects the records that it contradicts. Undefined if the node
+ * gives no answer.
  */
 export async function checkCopies(
   { options }: VolumeWork,
@@ -22,7 +21,6 @@ export async function checkCopies(
   signal: AbortSignal,
 ): Promise<CopyStates | undefined> {
   const call = DATA_CALLS["copy-state"];
-  if (!knowsCall(options.store.get("node", nodeId), call)) return undefined;
   const states = await callNode(options, nodeId, call, { names, examines }, { signal })
     .catch(() => undefined);
   if (states && correctedVolumes(options.store, { nodeId, states }).length > 0) {

@@ -4,7 +4,6 @@ import { newId } from "@/src/base/ids.ts";
 import type { Random } from "@/src/base/random.ts";
 import { formerHolders, readyNodes } from "@/src/core/data/failover/witnesses.ts";
 import { hasTerms, type LeaseChange, leaseChanges } from "@/src/core/data/failover/lease_terms.ts";
-import { hasDataLevel } from "@/src/core/data/location/nodes_to_ask.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import type { LeaseState, LeaseTerms, NodeLease, Witness } from "@/src/model/data/lease.ts";
@@ -46,9 +45,8 @@ export class Leases {
   async round(signal: AbortSignal): Promise<void> {
     const { store, clock } = this.#work.options;
     this.#forgetOutdated();
-    // `hasDataLevel` says that the node's version of fleet can hold a lease.
     const isUnverified = (node: Node) =>
-      node.Lease?.Confirmed === true && hasDataLevel(node) && !this.#verified.has(node.ID);
+      node.Lease?.Confirmed === true && !this.#verified.has(node.ID);
     await this.#forEach(readyNodes(store, isUnverified), (node) => this.#verify(node, signal));
     await this.#forEach(
       leaseChanges(store, clock.now(), new Set(this.#unfitUntil.keys())),
@@ -99,10 +97,7 @@ export class Leases {
   /** Records new terms, appoints their witnesses, sends them to the node, and confirms them. */
   async #change({ nodeId, terms }: LeaseChange, signal: AbortSignal): Promise<void> {
     const { store, clock } = this.#work.options;
-    const node = store.get("node", nodeId);
-    // An older version of fleet cannot hold a lease.
-    if (!hasDataLevel(node)) return await this.#record(nodeId, undefined);
-    const old = node!.Lease;
+    const old = store.get("node", nodeId)?.Lease;
     // The store has these very terms from an attempt that has failed. They keep their id.
     const isRepeated = old !== undefined && !old.Confirmed && hasTerms(old, terms);
     if (isRepeated && this.#retryAt.has(nodeId)) return;
@@ -164,12 +159,9 @@ export class Leases {
     const { store, perform } = this.#work.options;
     const holderIds = formerHolders(store, witness);
     if (holderIds.length === 0) return;
-    if (hasDataLevel(witness)) {
-      const query = { holders: holderIds.join(",") };
-      await callNode(this.#work.options, witness.ID, LEASE_CALLS["witness-release"], query, {
-        signal,
-      });
-    }
+    const query = { holders: holderIds.join(",") };
+    const call = LEASE_CALLS["witness-release"];
+    await callNode(this.#work.options, witness.ID, call, query, { signal });
     await perform("volume.witness-released", { nodeId: witness.ID, holderIds });
   }
 

@@ -4,10 +4,9 @@
  */
 import { untilBeat } from "@/src/base/clock.ts";
 import { copiesOn, momentOf } from "@/src/core/data/failover/copied_sets.ts";
-import { copyPace, costsAfter } from "@/src/core/data/standby/copy_pace.ts";
+import { costsAfter } from "@/src/core/data/standby/copy_pace.ts";
 import { factsOf, messageOf } from "@/src/base/errors.ts";
 import { timeAfterSteps } from "@/src/model/cluster/clock_steps.ts";
-import { isBelowFloor } from "@/src/model/cluster/floor.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import { type CopySort, type RunningCopy, untilTurn } from "../core/copy_turns.ts";
 import { type DueCopy, nextCopies, type NextCopy } from "../core/due_copies.ts";
@@ -23,6 +22,7 @@ import { stoppedData } from "./stopped_data.ts";
 import { ChangedDataSender } from "./unchanged_data.ts";
 import type { SentCopy } from "./send_copy.ts";
 import { appsCovering } from "@/src/core/data/standby/covered_data.ts";
+import { hasOtherVersion } from "@/src/model/upgrade/gate.ts";
 
 /** A change of the plans, such as a new standby, is noticed after this time at the latest. */
 const POLL_MS = 5_000;
@@ -106,8 +106,7 @@ export class VolumeCopies {
   #dropUnwantedCopies(signal: AbortSignal): void {
     const { store } = this.#work.options;
     for (const copy of unwantedCopies(store)) {
-      // A node of 0.1.0 would delete the last copy, and not set it aside.
-      if (copy.isLast && isBelowFloor(store.get("node", copy.nodeId))) continue;
+      if (hasOtherVersion(store.get("node", copy.nodeId))) continue;
       if (this.#dropping.has(copy.volume)) continue;
       this.#dropping.add(copy.volume);
       this.#logFailure(copy.volume, this.#drop(copy, signal))
@@ -187,7 +186,6 @@ export class VolumeCopies {
         { ...sent, Costs, ...(Stranger && { Stranger }) },
         settled,
       );
-      this.#restIfCostsAreUnstored(due, Costs);
     } catch (error) {
       if (!signal.aborted) await this.#recordFailure(due, key, error);
     }
@@ -199,23 +197,14 @@ export class VolumeCopies {
     const { frozenMs, workMs } = sent;
     const At = timeAfterSteps(store, sent);
     const TookMs = Math.round(clock.monotonic() - dueMs);
-    // Beside a manager of 0.6.0, the clock can have jumped without a stored step.
+    // The clock can have jumped by less than a stored step.
     const AgeMs = Math.min(Math.max(0, Math.round(clock.now() - timeMs(At))), TookMs);
     const cost = { TookMs, AgeMs, FrozenMs: Math.round(frozenMs), WorkMs: Math.round(workMs) };
     const isFirst = copiedAt(store, due) === undefined;
     return costsAfter(cost, isFirst ? undefined : storedCosts(store, due) ?? []);
   }
 
-  /** Beside a manager of 0.6.0, only this leader's memory spares the app after a long freeze. */
-  #restIfCostsAreUnstored(due: DueCopy, costs: readonly CopyCost[]): void {
-    const { store, clock } = this.#work.options;
-    if (due.kind === "last" || storedCosts(store, due)) return;
-    const { stretch } = copyPace(due.everyMs, costs);
-    if (stretch?.Cause !== "freeze") return;
-    this.#backoffs.set(keyOf(due), { pauseMs: 0, untilMs: clock.monotonic() + stretch.EveryMs });
-  }
-
-  /** Only an app's standby promises to be ready, and all its managers keep the answer. */
+  /** Only an app's standby promises to be ready. */
   async #strangerOnTarget(due: DueCopy, signal: AbortSignal): Promise<string | undefined> {
     const { options } = this.#work;
     if (appsOf(options.store, due).length === 0) return undefined;

@@ -18,6 +18,7 @@ import { recordCopy } from "../core/copy_records.ts";
 import type { DueCopy } from "../core/due_copies.ts";
 import { VolumeCopies } from "./make_copies.ts";
 import type { SentCopy } from "./send_copy.ts";
+import { FORMAT } from "@/src/model/upgrade/format.ts";
 
 /** The seconds of a copy: before its freeze, of the freeze, and after it. `work` is part of them. */
 interface Seconds {
@@ -33,7 +34,6 @@ type Load = Seconds | ((index: number) => Seconds);
 interface Settings {
   readonly every?: number;
   readonly count?: number;
-  readonly level?: number;
 }
 
 /** What has happened to one volume. All times are seconds. */
@@ -57,12 +57,12 @@ class World {
   readonly histories: History[];
   #leader = new AbortController();
 
-  constructor(loads: readonly Load[], { every = 60, count = 2, level = 7 }: Settings = {}) {
+  constructor(loads: readonly Load[], { every = 60, count = 2 }: Settings = {}) {
     this.#loads = loads;
     this.histories = loads.map(() => new History());
     this.#write((tx) => {
       for (const ID of ["node1", "node2", "node3"]) {
-        const Description = { Hostname: ID, Levels: levelsUpTo(level), Volumes: {} };
+        const Description = { Hostname: ID, Levels: levelsUpTo(FORMAT), Volumes: {} };
         const Status = { State: "ready" };
         tx.create("node", { ID, Role: "manager", Spec: {}, Status, Description } as Node);
       }
@@ -234,12 +234,6 @@ Deno.test("a new leader keeps a stretched interval, and a shorter choice applies
   world.change({ CopyPlan: { Count: 2, EveryMs: 10_000, TakeOverMs: 0 } });
   await world.pass(5);
   assert.equal(world.first.starts.length, 2);
-});
-
-Deno.test("beside a manager of 0.6.0, no cost is stored, and the app still rests", async () => {
-  const world = await settled([{ frozen: 6 }], { level: 6 });
-  assert.equal(world.store.get("volume", "0")!.Copies![0]!.Costs, undefined);
-  assert.ok(world.first.period >= 200, `${world.first.period}`);
 });
 
 Deno.test("thirty quick copies keep their interval", async () => {

@@ -78,7 +78,14 @@ Deno.test("a node learns whether its copy of another replica's data can be repla
     const offer = { port: 1, ticket: "", certificate: "", sizes: [1] };
     const ask = (_node: string, path: string) => {
       paths.push(path);
-      const result = { ...offer, Labels: [], strangers: [], Bytes: 1 };
+      const result = {
+        ...offer,
+        Labels: [],
+        strangers: [],
+        Bytes: 1,
+        PauseMs: 0,
+        Patch: { Sizes: [], AfterMs: 0, WorkMs: 0 },
+      };
       return Promise.resolve(resultLines(() => Promise.resolve(result)));
     };
     const perform = () => Promise.resolve(null as never);

@@ -5,7 +5,6 @@
  */
 import { copiesOn, momentOf } from "@/src/core/data/failover/copied_sets.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
-import { knowsCall } from "@/src/model/calls/node_call.ts";
 import { clockReading, timeAfterSteps } from "@/src/model/cluster/clock_steps.ts";
 import type { VolumeWork } from "../../jobs/volume_work.leader.ts";
 import { type CopyStates, DATA_CALLS } from "../../jobs/data_calls.model.ts";
@@ -73,7 +72,6 @@ export class ChangedDataSender {
   async #fingerprint({ from, names }: DueCopy, signal: AbortSignal): Promise<string | undefined> {
     const { options } = this.#work;
     const call = DATA_CALLS["data-fingerprint"];
-    if (!knowsCall(options.store.get("node", from), call)) return undefined;
     const answer = await callNode(options, from, call, { names }, { signal }).catch(() =>
       undefined
     );

@@ -23,10 +23,10 @@ class IdleData {
   readonly realCopies: boolean[] = [];
   readonly #sender: ChangedDataSender;
 
-  constructor(targetLevel = FORMAT) {
+  constructor() {
     this.#write((tx) => {
-      for (const [ID, level] of [["n1", FORMAT], ["n2", targetLevel]] as const) {
-        const Description = { Hostname: ID, Levels: levelsUpTo(level) };
+      for (const ID of ["n1", "n2"]) {
+        const Description = { Hostname: ID, Levels: levelsUpTo(FORMAT) };
         tx.create("node", { ID, Spec: {}, Status: { State: "ready" }, Description } as Node);
       }
       tx.create("cluster", { ID: "cluster", Spec: {} } as Cluster);
@@ -48,8 +48,7 @@ class IdleData {
       return Promise.resolve({ sizes: [1], pauseMs: 0, afterMs: 0, workMs: 0, lost: [] });
     };
     const options = { store: this.store, clock: this.clock, ask, perform };
-    const canPatch = () => targetLevel >= 7;
-    this.#sender = new ChangedDataSender({ options, pass, canPatch } as never);
+    this.#sender = new ChangedDataSender({ options, pass } as never);
   }
 
   #write(change: (tx: Transaction) => unknown): void {
@@ -96,10 +95,4 @@ Deno.test("a step of the clock costs idle data no copy", async () => {
   data.stepClock(-3_600_000);
   await data.copy(2);
   assert.equal(data.realCopies.length, 1);
-});
-
-Deno.test("a node of 0.6.0 cannot vouch for its copy, so it always gets a real one", async () => {
-  const data = new IdleData(6);
-  await data.copy(3);
-  assert.equal(data.realCopies.length, 3);
 });

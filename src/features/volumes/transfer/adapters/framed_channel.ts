@@ -1,14 +1,9 @@
-/**
- * The control connection of a transfer of volume data between two nodes. It carries the messages of
- * `transfer_messages.ts`, while the files travel over rsync's own connections.
- */
+/** The connections over which a patch travels: between two nodes, and to their helpers. */
 import { close, type Duplex, writeAll } from "@/src/base/duplex.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { advanced } from "@/src/adapters/host/progress.ts";
-import { MAX_PATH_LIST_BYTES } from "../../freeze/adapters/differences.ts";
 
-/** A list of changed paths is the largest message. */
-const MAX_FRAME_BYTES = MAX_PATH_LIST_BYTES;
+const MAX_FRAME_BYTES = 16 * 1024 * 1024;
 /** With more unread frames, nothing is read, which slows the sender down. */
 const MAX_UNREAD = 8;
 const KEEP_ALIVE_MS = 5_000;
@@ -17,8 +12,8 @@ const SILENCE_MS = 60_000;
 const PROGRESS_MARK = 0xffff_ffff;
 
 /**
- * The connection over which two nodes direct a transfer. A frame is a length and that many bytes.
- * Empty frames show that the other node is alive while it reads large files.
+ * A frame is a length and that many bytes. Empty frames show that the other node is alive while it
+ * reads large files.
  */
 export class Channel {
   /** Runs when the other node says that its work advances. */
@@ -50,11 +45,7 @@ export class Channel {
     return this.#ended.signal;
   }
 
-  send(message: object): Promise<void> {
-    return this.sendBytes(new TextEncoder().encode(JSON.stringify(message)));
-  }
-
-  /** Never fails: a broken connection shows at the next {@link receive}. */
+  /** Never fails: a broken connection shows at the next {@link receiveBytes}. */
   sendBytes(bytes: Uint8Array): Promise<void> {
     const frame = new Uint8Array(4 + bytes.length);
     new DataView(frame.buffer).setUint32(0, bytes.length);
@@ -62,7 +53,7 @@ export class Channel {
     return this.#write(frame);
   }
 
-  /** Tells the other node that the work advances. Never send this to 0.3.0, which would hang up. */
+  /** Tells the other node that the work advances. */
   sendProgress(): void {
     void this.#write(new Uint8Array(Uint32Array.of(PROGRESS_MARK).buffer));
   }
@@ -73,10 +64,6 @@ export class Channel {
       .then(() => writeAll(this.#connection, frame))
       .catch(() => this.close());
     return this.#writing;
-  }
-
-  async receive(signal?: AbortSignal): Promise<unknown> {
-    return JSON.parse(new TextDecoder().decode(await this.receiveBytes(signal)));
   }
 
   /** @throws FleetError unavailable if the connection has ended */

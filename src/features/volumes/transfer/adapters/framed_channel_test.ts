@@ -8,10 +8,10 @@ Deno.test("the source's work counts as progress of the target's call, and is no 
   source.sendProgress();
   const receive = async () => {
     const target = new Channel(await listener.accept());
-    return await target.receive(AbortSignal.timeout(10_000)).finally(() => target.close());
+    return await target.receiveBytes(AbortSignal.timeout(10_000)).finally(() => target.close());
   };
-  const message = await measured(receive, () => void source.send({ isTold: true }), 5).finally(() =>
-    source.close()
+  const message = await measured(receive, () => void source.sendBytes(Uint8Array.of(7)), 5).finally(
+    () => source.close(),
   );
-  assert.deepEqual(message, { isTold: true });
+  assert.deepEqual(message, Uint8Array.of(7));
 });

@@ -42,8 +42,6 @@ export interface Selection {
   readonly only?: readonly BytePath[];
   /** Set if the files of `only` were cloned, so that only their properties need an update. */
   readonly isCloned?: boolean;
-  /** Leaves the files alone that exist in the folder. */
-  readonly onlyMissing?: boolean;
   /** Copies only the metadata of the folder itself. */
   readonly onlyTop?: boolean;
 }
@@ -60,21 +58,20 @@ export function startRsync(
     cwd,
     clearEnv: true,
     env: { PATH: Deno.env.get("PATH") ?? "/usr/sbin:/usr/bin:/sbin:/bin", LC_ALL: "C", ...env },
-    stdin: args.includes("--server") || args.includes("--from0") ? "piped" : "null",
+    stdin: args.includes("--from0") ? "piped" : "null",
     stdout: "piped",
     stderr: "piped",
     signal,
   }).spawn();
 }
 
-export function optionsOf({ checksum, only, isCloned, onlyMissing, onlyTop }: Selection): string[] {
+export function optionsOf({ checksum, only, isCloned, onlyTop }: Selection): string[] {
   const options = [...OPTIONS];
   if (only) options.push(...ONLY_LISTED);
   else if (onlyTop) options.push("--exclude=*");
   else options.push("--delete");
   if (only && !isCloned) options.push("--ignore-times");
   if (checksum) options.push("--checksum");
-  if (onlyMissing) options.push("--ignore-existing");
   return options;
 }
 
@@ -85,10 +82,9 @@ export function writePathList(child: Deno.ChildProcess, paths: readonly BytePath
 
 /**
  * The configuration of the rsync daemon. It serves its working directory, because the settings
- * cannot express every path. With `filterFile`, it serves only what that filter includes. Otherwise
- * it serves everything except the temporary folders that fleet itself creates inside the data.
+ * cannot express every path. It leaves out the work folders inside the data.
  */
-export function daemonSettings(filterFile?: string): string {
+export function daemonSettings(): string {
   return [
     "use chroot = yes",
     "uid = 0",
@@ -99,7 +95,7 @@ export function daemonSettings(filterFile?: string): string {
     "log file = /dev/null",
     "[data]",
     "path = .",
-    filterFile ? `include from = ${filterFile}` : `exclude = ${WORK_PATTERNS.join(" ")}`,
+    `exclude = ${WORK_PATTERNS.join(" ")}`,
     "",
   ].join("\n");
 }

@@ -1,6 +1,6 @@
 /**
- * Brings the copy of one part up to date, as the receiving side of a pass. `doubts` has the paths
- * in doubt; if it is undefined, any file may have changed.
+ * Brings the copy of one part up to date, in one pass. `doubts` has the paths in doubt; if
+ * it is undefined, any file may have changed.
  */
 import type { Differences } from "../../freeze/adapters/differences.ts";
 import type { Selection } from "./rsync_process.ts";
@@ -14,8 +14,6 @@ interface Update {
   readonly earlier: readonly string[];
   /** Whether the copy does not exist yet. */
   readonly isNew: boolean;
-  /** Whether rsync takes files from an older copy, which must not change. */
-  readonly sharesFiles: boolean;
   /**
    * Whether this is the last pass, during which nothing writes, and after which the copy is exact.
    */
@@ -39,22 +37,20 @@ export async function updateTree(changes: Differences, update: Update): Promise<
   if (toReplace?.length) await run({ only: toReplace });
   const rest = selectionOfRest(changes, update);
   if (rest) await run(rest);
-  // Make the hard links again: rsync has removed what was in the way of some, and has replaced
-  // others by files of the older copy.
+  // Make the hard links again: rsync has removed what was in the way of some.
   await ensureLinks(tree, earlier, links, signal);
 }
 
 /** What rsync must still do once the paths in doubt are copied; undefined for nothing. */
 function selectionOfRest(
   changes: Differences,
-  { isNew, isLast, sharesFiles }: Update,
+  { isNew, isLast }: Update,
 ): Selection | undefined {
   if (!changes.doubts) {
     // All files are in doubt. A `listing` is the source's record of its files at this pass. Later
     // passes skip the files that still match it, so this pass must get those right.
     const mustBeExact = isLast || changes.listing !== "";
-    const hasOlderFiles = !isNew || sharesFiles;
-    return { checksum: mustBeExact && hasOlderFiles };
+    return { checksum: mustBeExact && !isNew };
   }
   // The file events have named every change, so only the top folder's own metadata is left.
   if (changes.removed) return { onlyTop: true };
@@ -62,8 +58,5 @@ function selectionOfRest(
   // A pass in between can skip that comparison, unless it has started to watch for file events:
   // the last pass may then copy only what the events report.
   const mustCompareRest = isNew || isLast || changes.isWatched;
-  if (!mustCompareRest) return undefined;
-  // An update of an existing file's mode or times would also change the older copy that shares it.
-  // So before the last pass, rsync only adds the missing files to such a copy.
-  return { onlyMissing: !isLast && sharesFiles };
+  return mustCompareRest ? {} : undefined;
 }

@@ -71,7 +71,7 @@ export interface IndexState {
   readonly auditedAtMs: number;
   /** Whether the last patch has changed no file. */
   readonly wasIdle?: boolean;
-  /** For each part, the mounting in which its stamps were taken. An index of 0.7.0 has none. */
+  /** For each part, the mounting in which its stamps were taken. Without it, no row is proven. */
   readonly mountings?: readonly string[];
   /** When the last patch began. */
   readonly beganAtMs?: number;
