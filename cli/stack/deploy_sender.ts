@@ -38,7 +38,7 @@ export class DeploySender {
     const asked = { DryRun, Pull: false, ...(OfferSafe && { OfferSafe }) };
     // A takeover has shown its plan, and its app is down by now.
     const first = DryRun || this.#request.Takeover
-      ? await this.#options.submit({ ...this.#request, ...asked, MayUndo: true })
+      ? await this.#options.submit({ ...this.#request, ...asked })
       : await this.#askBeforeUndo(asked);
     const chosen = await this.#maybeOfferSafe(first, OfferSafe);
     const answer = await this.#maybePull(chosen, DryRun);
@@ -56,7 +56,6 @@ export class DeploySender {
     for (const sentence of answer.Undoes) warn(sentence);
     if (!flags.yes) { for (const line of answer.Plan.Changes) warn(line); }
     await confirm(env, "Undo that, and deploy your files?", flags.yes);
-    this.#request = { ...this.#request, MayUndo: true };
     return await submit({ ...this.#request, ...asked });
   }
 

@@ -70,7 +70,9 @@ export async function deployKept(
   const body = {
     // Somebody may deploy while the editor or the question is open.
     After: details.Versions[0]?.Version ?? 0,
-    ...{ File: text, Prune: flags.prune === true, ...(from && { From: from }) },
+    File: text,
+    Prune: flags.prune === true,
+    ...(from ? { From: from } : { FromEditor: true }),
     ...(flags.safe !== undefined && { Safe: flags.safe }),
     ...(flags.showValues && { ShowValues: true }),
     ...(flags.timeout && { TimeoutMs: Math.ceil(flags.timeout / 1e6) }),

@@ -30,7 +30,6 @@ import {
   usedData,
   volumeNames,
 } from "./left_data.ts";
-import type { StackDetails } from "@/src/features/stacks/overview/listed_stack.model.ts";
 import { managersStack } from "./stack_details.ts";
 import { volumesOfFile } from "../project/file_volumes.ts";
 import { AGAIN, poll } from "../poll.ts";
@@ -97,15 +96,11 @@ async function confirmLosses(
   for (const stack of stacks) {
     // The removal itself reports a stack that cannot be read.
     const details = await managersStack(client, stack).catch(() => undefined);
-    if (!details || !isOnlyInCluster(details)) continue;
-    const fact = `${stack} was written in the dashboard, so only the cluster has its compose file.`;
+    if (!details?.IsOnlyInCluster) continue;
+    const fact =
+      `Only the cluster has the edited compose file of ${stack} (fleet stack checkout saves it).`;
     return await confirm(env, printableLine(`${fact} ${removal}?`), false);
   }
-}
-
-function isOnlyInCluster({ Versions = [], Folder, Repo }: StackDetails): boolean {
-  if (Folder !== undefined || Repo !== undefined) return false;
-  return Versions.some(({ Author = "" }) => /dashboard\)?$/.test(Author));
 }
 
 /**

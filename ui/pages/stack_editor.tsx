@@ -110,6 +110,7 @@ function useEditor(stack: string | undefined, version: string) {
       const path = `/api/fleet/stacks/${name}/deploy`;
       const { Unconfirmed } = await send<{ Unconfirmed?: string }>("POST", path, {
         ...body,
+        FromEditor: true,
         StartEmpty: choices.givenUp,
         ...(stack === undefined ? {} : { After }),
       });

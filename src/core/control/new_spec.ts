@@ -19,6 +19,7 @@ import type { ControlContext } from "./context.ts";
 import { makeRoom, settleFeatures } from "./feature.ts";
 import { checkPublishedPorts, endpointWithPorts } from "./published_ports.ts";
 import { withCheckedDomains } from "../../model/access/checked_labels.ts";
+import { keepsPresentValue, withPresentSecrets } from "../../model/files/replaced_secrets.ts";
 import { replayedSpec } from "../../model/domains/replayed_spec.ts";
 import { isStopped, rolledBack, withStop } from "../../model/services/stopped.ts";
 import { checkNetworkSettings } from "./network_settings.ts";
@@ -141,7 +142,7 @@ export function leavesRollout(service: Service, spec: ServiceSpec): boolean {
 
 /**
  * Swaps the spec with the previous one, so that a second manual rollback undoes the first.
- * @returns warnings about the service's domains
+ * @returns warnings about the service's domains and secrets
  * @throws FleetError invalid if there is no previous spec, or if one of its ports is taken
  */
 export function rollBackService(
@@ -156,7 +157,8 @@ export function rollBackService(
   checkPublishedPorts(tx, service.PreviousSpec, service.ID);
   checkNetworkSettings(tx, service.PreviousSpec, service.ID);
   const { Trace: _, Domains: __, ...rest } = service;
-  const previous = replayedSpec(tx, service.PreviousSpec);
+  const secrets = withPresentSecrets(tx, service.PreviousSpec, service.Spec);
+  const previous = replayedSpec(tx, secrets.spec);
   const { stored, warnings } = settleFeatures(
     { tx, newId },
     withCheckedDomains(previous, service),
@@ -185,7 +187,7 @@ export function rollBackService(
       },
     }),
   });
-  return warnings;
+  return [...warnings, ...secrets.names.map(keepsPresentValue)];
 }
 
 export function nextSpecVersion(service: Service): { Index: number } {

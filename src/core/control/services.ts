@@ -108,10 +108,10 @@ export function updateService(
   }
   checkNotHeld(service);
   if (args.rollback === "previous") {
-    const ofDomains = rollBackService(context, service);
+    const ofRollback = rollBackService(context, service);
     return {
       warnings: [
-        ...ofDomains,
+        ...ofRollback,
         ...startFirstWarnings(service.PreviousSpec!, ["rollback"]),
         ...stopWarnings(service.Spec),
       ],

@@ -53,7 +53,7 @@ import { sight } from "./sight.core.ts";
 import { stepStackTimes } from "./deploy/core/clock_step.ts";
 import { keepLooseVolumes } from "./data/keep_volumes.leader.ts";
 import { ownersMigration } from "./data/core/owners_migration.ts";
-import { awaitsMigration, versionsMigration } from "./versions/core/migration.ts";
+import { awaitsMigration, editorMigration, versionsMigration } from "./versions/core/migration.ts";
 import { chosenMigrations, chosenReach } from "./placement/core/chosen_nodes.ts";
 
 /**
@@ -81,7 +81,7 @@ export const stacks: Feature<Pick<Host, "engine" | "tasks">> = {
     operation: Operation,
     carryover: Carryover,
   },
-  migrations: [versionsMigration, ownersMigration, ...chosenMigrations],
+  migrations: [versionsMigration, editorMigration, ownersMigration, ...chosenMigrations],
   methods,
   sight,
   jobs: deploymentJobs,

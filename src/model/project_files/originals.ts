@@ -76,6 +76,20 @@ export function onlyPaths(originals: Originals): Originals {
   return { ...originals, Files };
 }
 
+/** Makes a container use its copies of these secrets, because their files have other data. */
+export function withoutSecretFiles(
+  originals: Originals,
+  container: ContainerSpec | undefined,
+  secretNames: readonly string[],
+): Originals {
+  const { Secrets = [] } = container ?? {};
+  const targets = Secrets.filter(({ SecretName = "" }) => secretNames.includes(SecretName))
+    .map(({ File }) => fileTarget("secret", File?.Name ?? ""));
+  const Files = originals.Files
+    .map((file) => targets.includes(file.Target) ? { ...file, CopyID: NO_COPY } : file);
+  return { ...originals, Files };
+}
+
 /**
  * Maps each path in a container to the id of the secret or config there. If a large file or folder
  * is spread over several secrets, the first one's id stands for it.

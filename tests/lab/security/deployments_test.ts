@@ -29,7 +29,9 @@ async function checkSecret(lab: FleetLab): Promise<void> {
   await lab.fleet("h1", "up", "-d", ...project);
   const update = await lab.tryWith("h1", ["secret", "update", "vault_key", "-"], "fresh");
   assert.equal(update.code, 0, update.stderr);
-  for (const [answer, data] of [["n", "fresh"], ["y", "leaked"]]) {
+  await lab.fleet("h1", "up", "-d", "--yes", ...project);
+  await Deno.writeTextFile(key, "other");
+  for (const [answer, data] of [["n", "fresh"], ["y", "other"]]) {
     const terminal = new Terminal(`${BINARY} up -d ${project.join(" ")}`, lab.host("h1").env());
     await terminal.says(/has changed its data[^]*\[y\/N\]/);
     await terminal.type(`${answer}\n`);

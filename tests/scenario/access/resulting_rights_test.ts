@@ -189,9 +189,11 @@ async function rotated() {
   return { ...made, old, current: store.byName("secret", "key")!.ID };
 }
 
-Deno.test("a maintainer rolls a rotation back, and forward again", async () => {
-  const { change } = await rotated();
+Deno.test("a maintainer's rollback after a rotation keeps the new data", async () => {
+  const { change, store, current } = await rotated();
   await gives(200, change("maintainer", same, BACK));
+  const { Secrets } = store.byName("service", "shop_web")!.Spec.TaskTemplate!.ContainerSpec!;
+  assert.equal(Secrets![0]!.SecretID, current);
   await gives(200, change("maintainer", same, BACK));
 });
 

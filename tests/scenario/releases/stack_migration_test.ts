@@ -142,6 +142,20 @@ Deno.test("migration: a version that exceeds an entry of the log is converted wh
   assert.ok(!names("config").includes("big.compose.1"));
 });
 
+Deno.test("migration: a version from the dashboard is marked as from an editor", async () => {
+  const { store, commit, upgrade, migrateAll, ask } = oldCluster();
+  const tx = new Transaction(store, 0);
+  for (const [Stack, Author] of [["typed", "eve (dashboard)"], ["sent", "eve"]] as const) {
+    const version = { Stack, Number: 1, Time: "", Author, File: "", Warnings: [], Output: "" };
+    tx.create("version", { ID: `${Stack}.1`, ...version });
+  }
+  commit(tx.changes());
+  upgrade();
+  migrateAll();
+  assert.equal((await ask("GET", "/fleet/stacks/typed")).IsOnlyInCluster, true);
+  assert.equal((await ask("GET", "/fleet/stacks/sent")).IsOnlyInCluster, undefined);
+});
+
 Deno.test("migration: it changes no service, and leaves no old config or project behind", () => {
   const { store, upgrade, migrateAll, names } = oldCluster();
   const services = [...store.all("service")];

@@ -49,6 +49,9 @@ Deno.test("only the project's node mounts in place, and only what Compose binds"
   assert.deepEqual(world.services(), before);
   await world.rotate("secret", "shop_key", "new", "root");
   assert.deepEqual(inPlace(world), ["/conf", "/page"]);
+  await world.fleet("up -y");
+  assert.deepEqual(inPlace(world), ["/conf", "/page"]);
+  world.write({ key: "2" });
   await world.fleet("up -y", { remote: true });
   assert.deepEqual(inPlace(world), []);
 });

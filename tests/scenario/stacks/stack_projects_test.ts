@@ -151,7 +151,7 @@ Deno.test("a mistake is refused with its place, before anything is stored", asyn
 Deno.test("deployments wait for the upgrade of an older manager", async () => {
   const { store, deploy } = await cluster();
   const tx = new Transaction(store, 0);
-  tx.update("node", { ...store.get("node", "node1")!, Description: { Hostname: "old" } });
+  tx.update("node", { ...store.get("node", "node1")!, Description: { Levels: levelsUpTo(7) } });
   tx.update("cluster", { ...clusterOf(store)!, Levels: levelsUpTo(7) });
   store.apply(store.index + 1, tx.changes());
   await assert.rejects(deploy(withPassword("a")), /upgrade it first/);

@@ -190,3 +190,21 @@ Deno.test("an undo leaves the files in place that the old version had in place",
     });
   }
 });
+
+Deno.test("a rollback with the data brings back no replaced secret", async () => {
+  using world = await withShop();
+  const file = JSON.parse(shopFile("app:latest", { secrets: ["word"] }));
+  const Project = { Variables: [], Files: [{ Name: "word", Value: "leaked" }] };
+  await world.deploy(JSON.stringify({ ...file, secrets: { word: { file: "word" } } }), { Project });
+  await world.pass(15);
+  world.push(2);
+  await world.ask("/fleet/stacks/shop/update").then(world.ended);
+  const { ID, Version } = world.store.byName("secret", "shop_word")!;
+  await world.ask(`/fleet/secrets/${ID}/rotate?version=${Version.Index}`, { Data: btoa("fresh") });
+  await world.pass(15);
+  const { Warnings } = await world.ask(UNDO);
+  assert.equal(await world.ended(), "rolled-back");
+  const { Secrets } = world.store.byName("service", "shop_app")!.Spec.TaskTemplate!.ContainerSpec!;
+  assert.equal(world.store.get("secret", Secrets![0]!.SecretID!)!.Spec.Data, btoa("fresh"));
+  assert.match(Warnings.join(), /secret shop_word keeps its present value/);
+});

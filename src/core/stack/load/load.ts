@@ -27,6 +27,7 @@ import {
 import { withoutUnusedFiles } from "./merge_compose.ts";
 import { neededServices } from "./unread_files.ts";
 import { type InactiveMounts, inactiveMounts } from "./inactive_mounts.ts";
+import { withoutVariableValues } from "./variable_values.ts";
 
 export type { ComposeText, LoadOptions };
 
@@ -48,18 +49,21 @@ export interface LoadedStack {
 
 /**
  * Reads, checks and merges compose files.
- * @throws FleetError invalid, with file, line and column
+ * @throws FleetError invalid, with file, line and column, and without the value of a variable
  */
 export async function loadStack(
   texts: readonly ComposeText[],
   options: LoadOptions,
 ): Promise<LoadedStack> {
   const state = newLoadState(options);
+  const discreet = (message: string) => withoutVariableValues(message, state.uses);
   try {
-    return await loadWith({ options, state }, texts);
+    const loaded = await loadWith({ options, state }, texts);
+    return { ...loaded, remarks: { ...loaded.remarks, notes: loaded.remarks.notes.map(discreet) } };
   } catch (error) {
+    if (!(error instanceof FleetError)) throw error;
     // An invisible non-breaking space can be the cause, and the error then says where it is.
-    throw withOddSpace(error, state.texts);
+    throw withOddSpace(new FleetError(error.kind, discreet(error.message)), state.texts);
   }
 }
 

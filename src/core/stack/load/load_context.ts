@@ -11,6 +11,7 @@ import { Cursor, noRemarks, type Remarks } from "../yaml/cursor.ts";
 import { Expansion } from "../yaml/expansion.ts";
 import { parseYaml, type Path, type Source, type Value, type Values } from "../yaml/yaml_source.ts";
 import type { Needs, UnreadFile } from "./unread_files.ts";
+import type { VariableUse } from "./variable_values.ts";
 
 /** The text of a compose file. `name` is the file's path, used as a prefix in error messages. */
 export interface ComposeText {
@@ -53,6 +54,8 @@ export interface LoadState {
   readonly remarks: Remarks;
   /** The variables that a file uses without a default, and that have no value. */
   readonly unset: Set<string>;
+  /** The variables whose values are in the files so far. */
+  readonly uses: VariableUse[];
   /** The compose files so far, in the order in which they were read. */
   readonly sources: Source[];
   /** The texts of all compose files so far, by name. */
@@ -78,6 +81,7 @@ export function newLoadState(options: LoadOptions): LoadState {
   return {
     remarks: noRemarks(),
     unset: new Set(),
+    uses: [],
     sources: [],
     texts: new Map(),
     variables: new Map(),
@@ -100,7 +104,19 @@ export function parseSource({ options, state }: LoadContext, name: string, text:
   }
   if (options.interpolate === false) return source;
   const onUnset = (variable: string) => state.unset.add(variable);
-  return { ...source, root: interpolateFile(source, options.lookup, onUnset, options.onText) };
+  // The variables of the text that is being replaced. `onText` follows each text.
+  const values = new Map<string, string>();
+  const lookup: Lookup = (name) => {
+    const value = options.lookup(name);
+    if (value && name !== "COMPOSE_PROJECT_NAME") values.set(name, value);
+    return value;
+  };
+  const onText: LoadOptions["onText"] = (source, path, template) => {
+    for (const [name, value] of values) state.uses.push({ path, name, value });
+    values.clear();
+    options.onText?.(source, path, template);
+  };
+  return { ...source, root: interpolateFile(source, lookup, onUnset, onText) };
 }
 
 /** Reads the file that the key `at` names. @throws FleetError invalid, with the key's line */

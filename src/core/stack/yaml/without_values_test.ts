@@ -29,12 +29,28 @@ Deno.test("errors do not quote commands, variables and broken YAML", async () =>
   for (const line of mistakes) assert.match(await errorOf(line), /^a\.yml:4:(?!.*hunter2)/s);
 });
 
+Deno.test("no error or note quotes the value of a variable, or a part of it", async () => {
+  assert.equal(
+    await errorOf(`stop_grace_period: 'a"$A"b'`),
+    'a.yml:4:5: services.web.stop_grace_period: invalid duration "…": write it like 10s, 1m30s, 2h or 30d (the value uses ${A})',
+  );
+  const variables = { A: "hun:ter2", B: "/hunter2" };
+  const mistakes = ["init: $A", "ports: [80, $A]", "volumes: [/a:$B, /b:$B]", "networks: [$A]"];
+  for (const line of mistakes) {
+    const message = await load(web(`    ${line}`), { variables }).then(() => "", messageOf);
+    assert.match(message, /^a\.yml:\d(?!.*(hun|ter2)).*the value uses \$\{[AB]\}/s);
+  }
+  const { remarks } = await load(web("    depends_on: [$A]"), { variables });
+  assert.match(remarks.notes.join(), /^a\.yml:\d(?!.*ter2)/s);
+  assert.match(await errorOf("user: $A\n    init: maybe"), /must be true or false, not maybe$/);
+});
+
 Deno.test("an error for other readers keeps its place and advice, and loses the value", async () => {
   assert.equal(
-    withoutValues(await errorOf(`stop_grace_period: 'a"$A"b'`)),
+    withoutValues(await errorOf(`stop_grace_period: 'a"hunter2"b'`)),
     'a.yml:4:5: services.web.stop_grace_period: invalid duration "…": write it like 10s, 1m30s, 2h or 30d',
   );
-  assert.match(withoutValues(await errorOf("init: $A")), /init: must be true or false$/);
+  assert.match(withoutValues(await errorOf("init: hunter2")), /init: must be true or false$/);
   const unquoted = [
     "extends: $A",
     "volumes: [/a:$A]",
@@ -44,6 +60,9 @@ Deno.test("an error for other readers keeps its place and advice, and loses the 
     "ports: [7654321]",
   ];
   for (const line of unquoted) {
-    assert.match(withoutValues(await errorOf(line)), /^a\.yml:\d(?!.*(hunter2|7654321))/s);
+    assert.match(
+      withoutValues(await errorOf(line.replaceAll("$A", "hunter2"))),
+      /^a\.yml:\d(?!.*(hunter2|7654321))/s,
+    );
   }
 });

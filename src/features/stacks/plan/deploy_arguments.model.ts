@@ -31,6 +31,7 @@ export const DeploymentOrder = obj({
   /** The new entry of the stack's history. `Version` explains the fields. */
   version: obj({
     ...sourceFields,
+    FromEditor: opt(bool),
     Warnings: list(str),
     Output: str,
     Aborted: opt(str),

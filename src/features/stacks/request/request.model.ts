@@ -129,6 +129,8 @@ export const DeployRequest = obj({
   After: opt(int),
   /** The version whose configs and image digests a rollback restores. */
   From: opt(int),
+  /** Set if a person has written `File` in an editor of fleet, which keeps no other copy. */
+  FromEditor: opt(bool),
   DryRun: opt(bool),
   /** Whether the plan shows the values that change. It never shows those of secret variables. */
   ShowValues: opt(bool),
@@ -167,11 +169,6 @@ export const DeployRequest = obj({
    * plan has `Undoes`, the manager only answers with the plan, and deploys nothing.
    */
   AskBeforeUndo: opt(bool),
-  /**
-   * The person's consent to bring back data that `secret update` has replaced. Without it or
-   * `AskBeforeUndo`, such a secret keeps its data.
-   */
-  MayUndo: opt(bool),
   /** The person's consent to undo the edits in the cluster, so that `Undoes` leaves them out. */
   DropsEdits: opt(bool),
   /**

@@ -34,9 +34,7 @@ export async function storeEditedFiles(
   signal: AbortSignal,
 ): Promise<FilesAnswer> {
   const { own, person } = parts;
-  // The plan must show every file that differs. `planCopyWrites` then decides which are sent.
-  const asFilesAre = { ...request, Resolve: "never", MayUndo: true } as const;
-  const { draft } = await quickPlan(parts, stack, asFilesAre, signal);
+  const { draft } = await quickPlan(parts, stack, { ...request, Resolve: "never" }, signal);
   const deployedVersion = draft.current;
   const folder = request.Folder;
   // Another folder with the same project may be older than what runs.
@@ -61,7 +59,9 @@ export async function storeEditedFiles(
   // Writable files that have moved to another node with their service get their edits there.
   const project = { stack, paths: draft.paths, services: draft.plan.services };
   const Warnings = await sendMovedFiles(parts, project, folder.Node, signal);
-  const unsent = restart.copies.filter((copy) => !sentCopies.includes(copy));
+  const replaced = draft.files
+    .filter((file) => file.isReplaced && restart.services.some((plan) => hasCopy(plan, file)));
+  const unsent = [...restart.copies.filter((copy) => !sentCopies.includes(copy)), ...replaced];
   return { Services, Warnings, Unsent: unsent.map(({ kind, name }) => `${kind} ${name}`) };
 }
 

@@ -13,6 +13,7 @@ import { DATA_CALLS } from "@/src/features/volumes/jobs/data_calls.model.ts";
 import { withOneOffs } from "../records/core/stack_services.ts";
 import { planEject } from "./core/eject_plan.ts";
 import { refuseEject } from "./core/leaving_stack.ts";
+import { keptSecrets } from "../project_files/core/updated_files.ts";
 import { refuseBehind } from "../images/core/files_behind.ts";
 import type { DataForCompose, EjectPlan, EjectRequest } from "./model/eject.ts";
 import { quickPlan } from "../plan/handlers/planner.ts";
@@ -36,16 +37,22 @@ async function planFromStore(
 ) {
   const { nodeId } = parts.own.localState();
   // Only the mounts of this plan count: an obstacle to a deployment does not prevent an eject.
-  // Docker Compose will read the secrets from their files, whatever the cluster has.
-  const asFilesAre = { ...request.Deploy, MayUndo: true };
-  const { answer, behind } = await quickPlan(parts, stack, asFilesAre, signal);
+  const { answer, behind, draft } = await quickPlan(parts, stack, request.Deploy, signal);
+  const [replacedSecret] = keptSecrets(draft.files);
   const mounts = answer.Plan.Mounts;
   return await readAs(parts, (view) => {
     const plan = planEject(view, { stack, nodeId, request, mounts });
     const places = new Map(
       plan.Data.map(({ Name, NodeID }) => [Name, placeOn(view.get("volume", Name), NodeID)!]),
     );
-    return { plan, places, nodeId, behind, isDown: withOneOffs(view, stack).length === 0 };
+    return {
+      plan,
+      places,
+      nodeId,
+      behind,
+      replacedSecret,
+      isDown: withOneOffs(view, stack).length === 0,
+    };
   }, signal);
 }
 
@@ -60,7 +67,7 @@ export async function checkedEject(
   request: EjectRequest,
   requestSignal: AbortSignal,
 ): Promise<EjectPlan> {
-  const { plan, places, nodeId, behind } = await planFromStore(
+  const { plan, places, nodeId, behind, replacedSecret } = await planFromStore(
     parts,
     stack,
     request,
@@ -68,6 +75,12 @@ export async function checkedEject(
   );
   // An older image can damage newer data, so it needs the person's consent (`GoesBack`).
   if (!request.Deploy.GoesBack) refuseBehind(behind);
+  if (replacedSecret) {
+    refuseEject(
+      stack,
+      `Compose would use a replaced value of the secret ${replacedSecret}: put the present one into your files`,
+    );
+  }
   const signal = AbortSignal.any([requestSignal, AbortSignal.timeout(ASK_TIMEOUT_MS)]);
   const inquiry: Inquiry = { link: nodeLink(parts.own), stack, nodeId, signal };
   // `Name` is where the data is now, and `To` where Compose expects it. Either may be taken here.

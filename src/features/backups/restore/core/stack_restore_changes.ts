@@ -7,6 +7,8 @@ import { isStopped } from "@/src/model/services/stopped.ts";
 import type { View } from "@/src/model/view.ts";
 import { withShortDigest } from "@/src/model/images/image_digest.ts";
 import type { StackRecord, StackState } from "../../records/model/stack_backup.ts";
+import { keepsPresentValue } from "@/src/model/files/replaced_secrets.ts";
+import { isReplaced } from "./state_writes.ts";
 import { stateOf } from "../../save/core/stack_state.ts";
 
 /** One line for each service that is in the backup or runs now. */
@@ -52,7 +54,8 @@ const imageText = (spec: ServiceSpec): string =>
 
 /** One warning for each secret or config whose value has changed since the backup. */
 export function fileWarnings(view: View, saved: StackState): string[] {
-  return saved.Files.flatMap(({ Kind, Name, ID, Spec }) => {
+  return saved.Files.flatMap((file) => {
+    const { Kind, Name, ID, Spec } = file;
     const present = view.byName(Kind, Name);
     if (!present) return [];
     const isCopyOfProjectFiles = PACKED_LABEL in (present.Spec.Labels ?? {});
@@ -63,6 +66,11 @@ export function fileWarnings(view: View, saved: StackState): string[] {
       return `${Kind} ${Name} is external and was replaced after the backup: it keeps its present value`;
     }
     if (Spec.Data === present.Spec.Data) return [];
+    if (isReplaced(view, file)) {
+      return `${
+        keepsPresentValue(Name)
+      }: if the data needs that one, run fleet down and fleet secret rm ${Name}, and then restore`;
+    }
     return `${Kind} ${Name} gets its value of then, and its present value is not kept`;
   });
 }

@@ -5,7 +5,7 @@
 import { FleetError } from "@/src/base/errors.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
 import { referencesOf, withIds } from "@/src/core/stack/plan/references.ts";
-import type { FileKind } from "@/src/model/files/file_versions.ts";
+import { type FileKind, wasReplaced } from "@/src/model/files/file_versions.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
 import type { StackState } from "../../records/model/stack_backup.ts";
@@ -32,9 +32,16 @@ export function fileWrites(view: View, stack: string, { Networks, Files }: Stack
   return [...networkWrites, ...Files.flatMap((file) => fileWrite(view, stack, file) ?? [])];
 }
 
+/** Whether a person has replaced the saved value of this secret, as after a leak. */
+export function isReplaced(view: View, { Kind, Name, Spec }: StackState["Files"][number]): boolean {
+  const present = Kind === "secret" && view.byName("secret", Name);
+  if (!present || Spec?.Data === undefined || Spec.Data === present.Spec.Data) return false;
+  return wasReplaced(present, Spec.Data);
+}
+
 /**
  * The write that creates a secret or config, or rotates it to its saved value. Undefined if it is
- * external, or has that value already.
+ * external, has that value already, or a person has replaced that value.
  */
 function fileWrite(
   view: View,
@@ -52,6 +59,7 @@ function fileWrite(
     );
   }
   if (spec.Data === undefined || spec.Data === present.Spec.Data) return undefined;
+  if (isReplaced(view, saved)) return undefined;
   // A rotation gives all services the new value, except those in `except`.
   const args = { id: present.ID, version: present.Version.Index, data: spec.Data, except: [] };
   return { method: `${Kind}.rotate`, args };

@@ -9,7 +9,7 @@ import { timeMs } from "@/src/model/meta.ts";
 import { withPlainVolumes } from "@/src/model/data/plain_volumes.ts";
 import { versionInUse } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import type { Source } from "@/src/features/stacks/records/model/stack.ts";
-import { fileWrites, specsToCreate } from "../core/state_writes.ts";
+import { fileWrites, isReplaced, specsToCreate } from "../core/state_writes.ts";
 import type { StackJob, StackRecord, StackState } from "../../records/model/stack_backup.ts";
 import type { JobRun } from "../../jobs/job_run.leader.ts";
 import { storedSentence } from "@/src/features/volumes/inventory/core/volume_records.ts";
@@ -57,6 +57,7 @@ export async function startServices(
     specs,
     past,
     written,
+    keptSecrets: state.Files.filter((file) => isReplaced(store, file)).map(({ Name }) => Name),
     data: state.Data,
     protections: state.Protections ?? [],
     ...(version && { version }),

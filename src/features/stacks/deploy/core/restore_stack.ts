@@ -15,7 +15,7 @@ import { replayedSpecs } from "../../protection/model/stack_guards.ts";
 import { carryOverRemoved } from "../../protection/core/carryovers.ts";
 import { withOneOffs } from "../../records/core/stack_services.ts";
 import { imageOf } from "../../images/core/spec_image.ts";
-import { copyIds, NO_ORIGINALS } from "@/src/model/project_files/originals.ts";
+import { copyIds, NO_ORIGINALS, withoutSecretFiles } from "@/src/model/project_files/originals.ts";
 import { isPlain } from "@/src/model/containers/plain.ts";
 
 interface StackRestorer {
@@ -144,13 +144,16 @@ function imageEdits(
  * that the restore has written into the project's folder, which the service may mount instead of
  * the copies. A service without any stays on its copies.
  */
-function originalsOf({ specs, written }: ServicesToRestore) {
+function originalsOf({ specs, written, keptSecrets = [] }: ServicesToRestore) {
   // Only a "plain" container, which is made as Compose would make it, can mount originals.
   const withCopies = specs.filter((spec) =>
     isPlain(spec) && copyIds(spec.TaskTemplate?.ContainerSpec).size > 0
   );
   return Object.fromEntries(
-    withCopies.map(({ Name = "" }) => [Name, { ...NO_ORIGINALS, ...written?.[Name] }]),
+    withCopies.map(({ Name = "", TaskTemplate }) => {
+      const originals = { ...NO_ORIGINALS, ...written?.[Name] };
+      return [Name, withoutSecretFiles(originals, TaskTemplate?.ContainerSpec, keptSecrets)];
+    }),
   );
 }
 

@@ -90,6 +90,7 @@ function versionContent(
   return bounded({
     ...source,
     ...(Base && { Base }),
+    ...(request.FromEditor && { FromEditor: true }),
     ...draft.declared,
     ...(source.Folder?.Paths && { Folder: { ...source.Folder, Paths: draft.paths.kept } }),
     Warnings: [...request.Warnings ?? [], ...warnings],

@@ -109,7 +109,9 @@ export function draftPlan(view: View, input: PlanInput, { nowMs, mark }: DraftOp
   const standby = plannedStandby(view, stack, { file: parsed.file, person: input.person });
   const declared = { ...protectionField(asInFile.services), ...standby.field };
   const wholeDraft = { desired, declared, paths, files, observed, whole, ran, earlier };
-  if (request.Run) return oneOffDraft(stack, request.Run.Service, wholeDraft);
+  if (request.Run) {
+    return { ...oneOffDraft(stack, request.Run.Service, wholeDraft), notes: filesPlan.notes };
+  }
 
   const plan = request.Selection ? selected(whole, observed, stack, request.Selection) : whole;
   const protectionNotes = guarded
@@ -155,15 +157,14 @@ function planFiles(
   // Undefined only for a request without a folder, which may not take over other stacks' files.
   const contents = request.Folder && (request.Folder.Contents ?? {});
   const options = { stack, person, from: rollbackTo, contents };
-  const plan = {
+  const plan = withoutReplacedSecrets(view, {
     files: [...asInFile.files.map((file) => plannedFile(view, file, options)), ...paths.packed],
     services: asInFile.services,
     notes: paths.notes,
-  };
+  });
   // Neither `fleet compose run` nor `--no-recreate` may change the files of running services.
   if (request.Run) return withCopies(plan, `${stack}_run-${mark}`);
-  if (request.Selection?.NoRecreate) return withoutReplacements(view, plan);
-  return request.AskBeforeUndo || request.MayUndo ? plan : withoutReplacedSecrets(view, plan);
+  return request.Selection?.NoRecreate ? withoutReplacements(view, plan) : plan;
 }
 
 /**
@@ -189,7 +190,7 @@ function withKeptSettings(
 }
 
 /** The draft for `fleet compose run`: only the service `key`, with the files that it uses. */
-function oneOffDraft(stack: string, key: string, draft: WholeDraft): Draft {
+function oneOffDraft(stack: string, key: string, draft: WholeDraft): Omit<Draft, "notes"> {
   const selection = { Services: [key], Inactive: [] };
   const withDependencies = selected(draft.whole, draft.observed, stack, selection);
   const services = withDependencies.services.filter(({ name }) =>
@@ -204,7 +205,6 @@ function oneOffDraft(stack: string, key: string, draft: WholeDraft): Draft {
     whole: plan,
     plan,
     current: undefined,
-    notes: draft.paths.notes,
   };
 }
 

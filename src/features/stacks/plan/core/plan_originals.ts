@@ -7,6 +7,7 @@ import {
   plannedOriginals,
   type StackOriginals,
 } from "../../project_files/core/planned_originals.ts";
+import { keptSecrets } from "../../project_files/core/updated_files.ts";
 
 /** The id of the node whose project files the tasks may mount in place, if there is one. */
 export function nodeWithOriginals(
@@ -28,7 +29,8 @@ export function originalsOn(
   const { stack, parsed: { file } } = input;
   // With `--no-recreate`, existing services keep their containers, and so their mounts.
   const mounting = services.filter(({ current }) => !current || !Selection?.NoRecreate);
-  const project = { stack, file, binds: draft.paths.binds, Folder, NodeID };
+  const { paths: { binds }, files } = draft;
+  const project = { stack, file, binds, Folder, NodeID, keptSecrets: keptSecrets(files) };
   return plannedOriginals(view, project, mounting);
 }
 

@@ -2,11 +2,10 @@
  * Normally, a deployment replaces a changed secret or config, which restarts the services that use
  * it. These functions change the plan where it must not.
  */
-import { fileIds, SUPERSEDED_LABEL } from "@/src/model/files/file_versions.ts";
+import { fileIds, SUPERSEDED_LABEL, wasReplaced } from "@/src/model/files/file_versions.ts";
 import { PACKED_LABEL } from "@/src/model/project_files/packed_files.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
-import { bringsBackSecret } from "../../project_files/core/updated_files.ts";
 import type { PlannedFile } from "../../writes/core/writes.ts";
 
 /**
@@ -90,7 +89,13 @@ export function withoutReplacedSecrets(view: View, plan: FilesPlan): FilesPlan {
       `secret ${file.name} keeps its data, because the files have a value that was replaced: put the new one into them, or use "fleet secret update"`,
     );
     const { data: _, ...rest } = file;
-    return { ...rest, step: "none" };
+    return { ...rest, step: "none", isReplaced: true };
   });
   return { ...plan, files, notes };
+}
+
+function bringsBackSecret(view: View, file: PlannedFile): boolean {
+  if (file.kind !== "secret" || file.step !== "rotate") return false;
+  const stored = view.byName("secret", file.name);
+  return stored !== undefined && wasReplaced(stored, file.data ?? "");
 }

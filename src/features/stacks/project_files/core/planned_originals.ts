@@ -3,7 +3,7 @@ import type { ServicePlan } from "@/src/core/stack/plan/plan.ts";
 import { originalFiles } from "@/src/core/stack/project_files/original_files.ts";
 import type { StackFile } from "@/src/core/stack/stack_file.ts";
 import { mountsInPlace } from "@/src/model/containers/plain.ts";
-import { copyIds } from "@/src/model/project_files/originals.ts";
+import { copyIds, withoutSecretFiles } from "@/src/model/project_files/originals.ts";
 import type { Originals } from "@/src/model/project_files/originals_schema.ts";
 import type { Service } from "@/src/model/services/service.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
@@ -19,6 +19,8 @@ interface Project {
   readonly stack: string;
   readonly file: StackFile;
   readonly binds: readonly PlannedBind[];
+  /** The secrets whose files have a replaced value. */
+  readonly keptSecrets: readonly string[];
   /** The node that has the project's folder. */
   readonly NodeID: string;
   readonly Folder: { readonly Path: string; readonly Home: string; readonly CheckedOut?: number };
@@ -60,7 +62,11 @@ function plannedForService(
   const copied = project.binds.filter((bind) => bind.service === key && !bind.source);
   const Files = originalFiles(project, key, copied.map((bind) => bind.use));
   if (Files.length === 0 && !current?.Originals) return undefined;
-  const originals = { NodeID: project.NodeID, Files };
+  const originals = withoutSecretFiles(
+    { NodeID: project.NodeID, Files },
+    spec.TaskTemplate?.ContainerSpec,
+    project.keptSecrets,
+  );
   // A checkout may have given a private file another owner than the container expects.
   const needsReadable = project.Folder.CheckedOut !== undefined ||
     beginsOnCopies(view, current, spec);

@@ -3,7 +3,7 @@
  * `config update`, and that a deployment would overwrite with the project's file. The client asks
  * before it does so.
  */
-import { UPDATED_BY_LABEL, wasReplaced } from "@/src/model/files/file_versions.ts";
+import { UPDATED_BY_LABEL } from "@/src/model/files/file_versions.ts";
 import type { View } from "@/src/model/view.ts";
 import type { PlannedFile } from "../../writes/core/writes.ts";
 
@@ -14,15 +14,11 @@ import type { PlannedFile } from "../../writes/core/writes.ts";
 export function undoneUpdates(view: View, files: readonly PlannedFile[]): string[] {
   return files.filter((file) => file.step === "rotate").flatMap((file) => {
     const author = view.byName(file.kind, file.name)?.Spec.Labels?.[UPDATED_BY_LABEL];
-    if (!author && !bringsBackSecret(view, file)) return [];
-    const change = `${author ?? "somebody"} has changed its data`;
-    return `${file.kind} ${file.name}: ${change}, and this deployment undoes that`;
+    if (!author) return [];
+    return `${file.kind} ${file.name}: ${author} has changed its data, and this deployment undoes that`;
   });
 }
 
-/** Whether the deployment would give a secret data that a person has replaced. */
-export function bringsBackSecret(view: View, file: PlannedFile): boolean {
-  if (file.kind !== "secret" || file.step !== "rotate") return false;
-  const stored = view.byName("secret", file.name);
-  return stored !== undefined && wasReplaced(stored, file.data ?? "");
-}
+/** The names of the secrets that keep their data, because their files have a replaced value. */
+export const keptSecrets = (files: readonly PlannedFile[]): string[] =>
+  files.filter(({ isReplaced }) => isReplaced).map(({ name }) => name);

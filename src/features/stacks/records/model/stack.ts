@@ -160,6 +160,8 @@ export const Version = obj({
    * version that came from these files.
    */
   Base: opt(int),
+  /** Set if a person has written the file in the dashboard, or with `fleet stack edit`. */
+  FromEditor: opt(bool),
   /** The images, configs and secrets that ran. Absent if they are unknown. */
   Parts: opt(obj({
     Services: list(obj({ Name: str, Image: str, Platforms: list(str) })),

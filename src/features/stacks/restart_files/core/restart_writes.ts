@@ -6,7 +6,6 @@ import type { Person } from "@/src/model/access/person.ts";
 import type { ServicePlan } from "@/src/core/stack/plan/plan.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Version } from "../../records/model/stack.ts";
-import { bringsBackSecret } from "../../project_files/core/updated_files.ts";
 import { isEdited, withEditedFiles } from "./edited_files.ts";
 import { stackOf } from "../../records/core/stack_services.ts";
 import { spareParts } from "../../versions/core/packed_secrets.ts";
@@ -57,7 +56,7 @@ export function planCopyWrites(view: View, restart: Restart, nowMs: number): Cop
 /** The step `rotate` replaces stored data. That is right only if the file on disk has changed. */
 function mustSend(view: View, deployedVersion: Version, copy: PlannedFile): boolean {
   if (copy.step !== "rotate") return true;
-  return isEdited(view, deployedVersion, copy) && !bringsBackSecret(view, copy);
+  return isEdited(view, deployedVersion, copy);
 }
 
 /**

@@ -33,7 +33,15 @@ export function originOf(view: View, current: Version): Origin {
   if (Base && storedVersion(view, Stack, Base)) {
     origin = { ...origin, Edited: { Base, Version: current.Number, Author } };
   }
+  if (hasEditorsWork(view, current)) origin = { ...origin, IsOnlyInCluster: true };
   return Folder && hasEdits ? { ...origin, HasEdits: true } : origin;
+}
+
+/** Whether a version since the last one from the person's files comes from an editor. */
+function hasEditorsWork(view: View, { Stack, Folder, Base, Number }: Version): boolean {
+  const lastFromFiles = Folder ? Base ?? Number : 0;
+  return historyOf(view, Stack)
+    .some(({ version }) => version.FromEditor && version.Number > lastFromFiles);
 }
 
 const withoutParts = ({ Parts: _, ...source }: Version): Source => source;

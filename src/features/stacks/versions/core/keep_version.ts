@@ -18,7 +18,15 @@ export type NewVersion =
   & Source
   & Pick<
     Version,
-    "Warnings" | "Output" | "Aborted" | "Cause" | "Base" | "Skipped" | "Protection" | "Standby"
+    | "FromEditor"
+    | "Warnings"
+    | "Output"
+    | "Aborted"
+    | "Cause"
+    | "Base"
+    | "Skipped"
+    | "Protection"
+    | "Standby"
   >;
 
 type Parts = NonNullable<Version["Parts"]>;

@@ -20,6 +20,17 @@ import { bounded, bytesOf, MAX_VERSION_BYTES } from "./version_limits.ts";
 
 export const versionsMigration: Migration = { to: 8, table: "config", convert: convertOldest };
 
+/** Up to 0.7.0, only its author or its `Base` tells that a version comes from an editor. */
+export const editorMigration: Migration = {
+  to: 8,
+  table: "version",
+  convert(tx, version) {
+    const { FromEditor, Cause, Base, Folder, Author } = version;
+    const isEdit = Folder ? Base !== undefined : /dashboard\)?$/.test(Author);
+    if (isEdit && !Cause && !FromEditor) tx.update("version", { ...version, FromEditor: true });
+  },
+};
+
 /** Whether the stack has versions that are not in their table yet, and that may need its files. */
 export const awaitsMigration = (view: View, stack: string): boolean =>
   oldVersions(view, stack).length > 0;

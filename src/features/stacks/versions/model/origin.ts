@@ -9,6 +9,8 @@ export interface Origin {
   readonly Folder?: string;
   /** Set while the files there lack an edit: the changes from the version `Base` to `Version`. */
   readonly Edited?: { readonly Base: number; readonly Version: number; readonly Author: string };
+  /** Set while no folder and no repository has what a person has written in an editor of fleet. */
+  readonly IsOnlyInCluster?: boolean;
   /** Whether anything was changed in the cluster that a deployment from the files could undo. */
   readonly HasEdits?: boolean;
 }

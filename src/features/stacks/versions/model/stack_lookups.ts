@@ -24,6 +24,8 @@ export interface ServicesToRestore {
    * service may mount instead of their stored copies. The other files have only their paths here.
    */
   readonly written?: Readonly<Record<string, Originals>>;
+  /** The secrets that keep their present data, so that no service mounts their restored files. */
+  readonly keptSecrets?: readonly string[];
   /** The logins and allowed addresses that the stack's domains had. */
   readonly protections?: readonly ProtectedName[];
   /** Becomes the newest version. Without it, the history stays as it is. */

@@ -15,6 +15,8 @@ import { restartsInPlace } from "@/src/model/containers/kept_containers.ts";
 
 /** A secret or config in a compose file, and what a deployment does with it. */
 export interface PlannedFile extends FileRequest {
+  /** Set if a secret keeps its data, because a person has replaced the value that its file has. */
+  readonly isReplaced?: true;
   readonly step: FileStep;
   /** In base64. Absent if a driver stores the data, or if the request does not have it. */
   readonly data?: string;

@@ -22,17 +22,19 @@ import {
   versionWithFilesOf,
   withNetworkIds,
 } from "../../job/core/records.ts";
+import { savedServices } from "./rollback_plan.ts";
 import { restoreOriginals, wasOnlyEdits } from "./restore_originals.ts";
 import { replayedSpecs } from "@/src/features/stacks/protection/model/stack_guards.ts";
 import { pastOfCheckpoint, resumeServices } from "../../job/core/return_to_checkpoint.ts";
 import type { View } from "@/src/model/view.ts";
 
-/** Gives the stack the services of the checkpoint, with the secrets and configs that they had. */
+/** Gives the stack the services of the checkpoint, with their secrets and configs. */
 export function restoreServices(context: ControlContext, stack: string, job: Job): void {
   const { tx } = context;
   const checkpoint = job.Before;
   // The old specs keep today's "protection": the services' logins and allowed addresses.
-  const specs = replayedSpecs(tx, stack, checkpoint.Services).map(({ spec }) => spec);
+  const saved = savedServices(tx, checkpoint).map(({ spec }) => spec);
+  const specs = replayedSpecs(tx, stack, saved).map(({ spec }) => spec);
   const names = specs.map(({ Name = "" }) => Name);
   // What the services had done at the checkpoint, such as the jobs that had completed.
   const past = pastOfCheckpoint(tx, job);

@@ -4,6 +4,7 @@ import { FleetError } from "@/src/base/errors.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { minuteText, timeMs } from "@/src/model/meta.ts";
+import { keepsPresentValue, withPresentSecrets } from "@/src/model/files/replaced_secrets.ts";
 import type { View } from "@/src/model/view.ts";
 import { type Checkpoint, KEPT_DAYS, type UpdatePlan } from "../../job/model/update.ts";
 import { liesIn } from "@/src/core/data/location/real_paths.ts";
@@ -78,6 +79,16 @@ function dataMissingFrom(view: View, stack: string, checkpoint: Checkpoint): Unc
   return [...lastByName.values()];
 }
 
+/** The checkpoint's specs, without the data of secrets that a person has replaced since. */
+export function savedServices(
+  view: View,
+  { Services }: Checkpoint,
+): ReturnType<typeof withPresentSecrets>[] {
+  return Services.map((spec) =>
+    withPresentSecrets(view, spec, view.byName("service", spec.Name!)?.Spec)
+  );
+}
+
 /** What the person reads before the rollback begins. */
 export function planRollback(
   view: View,
@@ -96,5 +107,7 @@ export function planRollback(
   if (checkpoint.Services.length === 0) Lines.push(`${stack} was down then, and so goes down.`);
   const Warnings = dataMissingFrom(view, stack, checkpoint)
     .map((data) => `${uncoveredText([data])} is not in the checkpoint, and stays as it is`);
+  const keptSecrets = new Set(savedServices(view, checkpoint).flatMap(({ names }) => names));
+  Warnings.push(...[...keptSecrets].map(keepsPresentValue));
   return { checkpoint, Data: Parts.map(({ Name }) => Name), Lines, Warnings };
 }
