@@ -71,12 +71,12 @@ Deno.test("an interrupted upgrade continues with the remaining nodes", async () 
 Deno.test("no node goes back if one of them cannot", async () => {
   await using cluster = new Upgradable();
   cluster.before = ({ path, query }) =>
-    path.includes("/n1/") && query["rehearse"] ? refusal(400, "it lacks levels") : undefined;
+    path.includes("/n1/") && query["rehearse"] ? refusal(400, "it is too old") : undefined;
   const { code, err } = await runFleet(["upgrade", "--all", "--yes", "--allow-downgrade"], {
     host: cluster.agent.host,
   });
   assert.equal(code, 1);
-  assert.match(err, /h1: .*it lacks levels\. Nothing was changed\./);
+  assert.match(err, /h1: .*it is too old\. Nothing was changed\./);
   assert.deepEqual(cluster.asked, []);
 });
 

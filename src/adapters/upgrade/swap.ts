@@ -96,6 +96,9 @@ export async function swap(
 ): Promise<void> {
   const { previous, trial, rolledBack } = placesOf(executable);
   await Deno.writeTextFile(guardPath(dataDir), guardScript(executable), { mode: 0o700 });
+  // After a power cut, an empty guard would never bring the old executable back.
+  using guard = await Deno.open(guardPath(dataDir));
+  await guard.sync();
   await Deno.remove(rolledBack).catch(() => {});
   await Deno.remove(previous).catch(() => {});
   await Deno.link(executable, previous);

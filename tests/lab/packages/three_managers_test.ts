@@ -4,7 +4,7 @@ import { capture, type Output } from "@/src/adapters/lab_hosts/process.ts";
 import type { StandbyState } from "@/src/model/stacks/standby_state.ts";
 import { until } from "../../support/until.ts";
 import { BINARY, type FleetLab, withFleetLab } from "../support/fleet_lab.ts";
-import { beginRequests, stopUpgraded } from "../support/old_cluster.ts";
+import { beginRequests, starts, stopUpgraded } from "../support/old_cluster.ts";
 import { CLOCK_STANDBY } from "../support/old_stack.ts";
 import { LAST_RELEASE, releasedBinary } from "../support/released.ts";
 
@@ -56,14 +56,6 @@ async function withOldCluster(script: string, run: (cluster: OldCluster) => Prom
       for (const host of HOSTS) await stopUpgraded(lab.host(host).layout.dataDir);
     }
   });
-}
-
-/** The containers of a service, each with its host and the time of its last start. */
-async function starts(lab: FleetLab, service: string): Promise<string[]> {
-  return await Promise.all((await lab.containers(service)).map(async ({ host, id }) => {
-    const { stdout } = await lab.host(host).docker(["inspect", "-f", "{{.State.StartedAt}}", id]);
-    return `${host} ${id} ${stdout}`;
-  }));
 }
 
 /** Waits until `fleet node ls` has a line such as `h3 Ready Reachable`. */

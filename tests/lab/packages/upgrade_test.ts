@@ -1,6 +1,7 @@
 /**
- * Tests `fleet upgrade --all` on a filled cluster of the last release, which serves meanwhile: first
- * to a build that does not start and is rolled back, then to this version.
+ * Tests `fleet upgrade --all`, typed in the last release, on a filled cluster with a standby. It
+ * serves and takes writes meanwhile. The first build does not start and is rolled back. The upgrade
+ * to this version is interrupted by a kill and by a power cut.
  */
 import assert from "node:assert/strict";
 import { layOutRelease } from "@/scripts/release.ts";
@@ -13,18 +14,23 @@ import {
   beginRequests,
   contents,
   type Extra,
+  fetchPage,
   fill,
   openLog,
+  starts,
   stopUpgraded,
   useStacks,
 } from "../support/old_cluster.ts";
 import { LAST_RELEASE, releasedBinary } from "../support/released.ts";
+import { exists } from "@/src/adapters/host/maybe_file.ts";
+import { capture } from "@/src/adapters/lab_hosts/process.ts";
 
 const OLD = LAST_RELEASE.version;
 const BROKEN = OLD.replace(/\d+$/, "99");
 const FAR = "9.0.0";
+const UPGRADE_MS = 300_000;
 
-Deno.test("an upgrade continues after a kill, and rolls back a build that does not start", async (t) => {
+Deno.test("an upgrade continues after a kill and a power cut, and rolls back a build that does not start", async (t) => {
   await using cleanup = new AsyncDisposableStack();
   const folder = await Deno.makeTempDir({ prefix: "fleet-upgrade-" });
   cleanup.defer(() => Deno.remove(folder, { recursive: true }));
@@ -69,13 +75,27 @@ async function walk(t: Deno.TestContext, lab: FleetLab, folder: string): Promise
   extras.push(await oldRepo(lab, cleanup));
   await fill(lab, LAST_RELEASE.commit, { folder, extras });
   await lab.converged("web", 3);
-  const read = () => contents(lab, LAST_RELEASE.commit, extras);
-  const before = await read();
+  const read = async (binary: string) => ({
+    ...await contents(lab, LAST_RELEASE.commit, extras, binary),
+    withStandby: await starts(lab, "clock_app"),
+  });
+  const before = await read(old);
 
   /** Splits a command from the guide into arguments, and points it at this test's releases. */
   const words = (line: string) => [...line.split(" ").slice(1), "--from", releases];
   const all = words("fleet upgrade --all");
-  const plan = async () => (await lab.try("h1", ...words("fleet upgrade --all --dry-run"))).stdout;
+  /** Runs the last release's command line. */
+  const typed = (host: string, ...args: string[]) =>
+    capture([old, ...args], { env: lab.host(host).env(), timeoutMs: UPGRADE_MS });
+  const beginUpgrade = () =>
+    new Deno.Command(old, {
+      args: [...all, "--yes"],
+      env: lab.host("h1").env(),
+      stdin: "null",
+      stdout: "piped",
+      stderr: "null",
+    }).spawn();
+  const plan = async () => (await typed("h1", ...words("fleet upgrade --all --dry-run"))).stdout;
   const nodes = (host: string) => lab.get<{ Status: { State: string } }[]>(host, "/nodes");
 
   await t.step("the plan: workers first, the leader last; nothing is changed", async () => {
@@ -86,26 +106,34 @@ async function walk(t: Deno.TestContext, lab: FleetLab, folder: string): Promise
   });
 
   await t.step("an untrusted release is refused and changes nothing", async () => {
-    const far = await lab.try("h1", ...all, "--yes", "--version", FAR);
+    const far = await typed("h1", ...all, "--yes", "--version", FAR);
     assert.match(far.stderr, /more than one minor version apart/);
     assert.match(
-      (await lab.try("h1", ...all, "--yes", "--version", "7.7.7", "--force")).stderr,
+      (await typed("h1", ...all, "--yes", "--version", "7.7.7", "--force")).stderr,
       /has no version 7\.7\.7/,
     );
     const sums = `${releases}/v${VERSION}/RELEASE`;
     const text = await Deno.readTextFile(sums);
     await Deno.writeTextFile(sums, text.replace(/\n./, (c) => c === "\n0" ? "\n1" : "\n0"));
-    const unsigned = await lab.try("h1", ...all, "--yes", "--version", VERSION);
+    const unsigned = await typed("h1", ...all, "--yes", "--version", VERSION);
     assert.match(unsigned.stderr, /not the release key's signature/);
     await Deno.writeTextFile(sums, text);
     assert.match(await plan(), new RegExp(`h3 +worker +${OLD} ->`));
   });
 
-  const endRequests = beginRequests(lab);
+  const written: string[] = [];
+  let endRequests = beginRequests(lab);
   cleanup.defer(async () => void await endRequests());
+  /** Returns the pages that have failed since the last call. */
+  const failedPages = async (): Promise<string[]> => {
+    const result = await endRequests();
+    endRequests = beginRequests(lab);
+    written.push(...result.written);
+    return result.failed;
+  };
 
   await t.step("a build that does not start is rolled back, and ends the upgrade", async () => {
-    const { code, stderr } = await lab.try("h1", ...all, "--yes", "--version", BROKEN);
+    const { code, stderr } = await typed("h1", ...all, "--yes", "--version", BROKEN);
     assert.equal(code, 3, stderr);
     assert.match(stderr, new RegExp(`h3: the upgrade to fleet ${BROKEN} failed, and ${OLD} runs`));
     assert.match(stderr, /Not upgraded: h[12], h[12]/);
@@ -114,13 +142,7 @@ async function walk(t: Deno.TestContext, lab: FleetLab, folder: string): Promise
   });
 
   await t.step("the command and the manager that it uses are killed half-way", async () => {
-    const child = new Deno.Command(BINARY, {
-      args: [...all, "--yes"],
-      env: lab.host("h1").env(),
-      stdin: "null",
-      stdout: "piped",
-      stderr: "null",
-    }).spawn();
+    const child = beginUpgrade();
     const first = `\nh3: ${OLD} -> ${VERSION}\n`;
     let said = "";
     for await (const text of child.stdout.pipeThrough(new TextDecoderStream())) {
@@ -140,15 +162,32 @@ async function walk(t: Deno.TestContext, lab: FleetLab, folder: string): Promise
     await until("a manager leads", async () => (await nodes("h2")).length > 0);
   });
 
+  await t.step("a manager loses its power when its executable has been replaced", async () => {
+    assert.deepEqual(await failedPages(), []);
+    const child = beginUpgrade();
+    try {
+      await until("h2 is replaced", () => exists(`${folder}/h2/fleet.previous`), UPGRADE_MS, 50);
+      await lab.host("h2").crash();
+    } finally {
+      await child[Symbol.asyncDispose]();
+    }
+    await lab.host("h2").boot();
+    await lab.host("h2").startEngine();
+    await start("h2");
+    await untilServed(lab);
+    // Until now, some pages were sent to the container on h2.
+    await failedPages();
+  });
+
   await t.step("another command continues the upgrade", async () => {
     // The killed command may already have started to upgrade the next node. A new command is then
     // refused, and its message advises to run it again.
     let said = "";
     await until("the upgrade is complete", async () => {
-      const { code, stdout } = await lab.try("h2", ...all, "--yes");
+      const { code, stdout } = await typed("h2", ...all, "--yes");
       said = stdout;
       return code === 0;
-    }, 300_000);
+    }, UPGRADE_MS);
     assert.match(said, new RegExp(`^h3 +worker +${VERSION}, up to date\n`));
     assert.match(said, /\n(All done|Every node is up to date)\.\n$/);
     await until("all ready", async () => {
@@ -159,13 +198,13 @@ async function walk(t: Deno.TestContext, lab: FleetLab, folder: string): Promise
     assert.deepEqual(trials.map(({ name }) => name).sort(), ["fleet", "fleet.previous"]);
   });
 
-  await t.step("nothing is lost, and no container has restarted", async () => {
-    const { written, failed } = await endRequests();
-    assert.deepEqual(failed, []);
+  await t.step("nothing is lost, and only the power cut has restarted a container", async () => {
+    assert.deepEqual(await failedPages(), []);
+    await endRequests();
     assert.ok(written.length > 10);
     const stored = (await lab.fleet("h2", "config", "ls", "--format", "{{.Name}}")).split("\n");
     assert.deepEqual(written.filter((name) => !stored.includes(name)), []);
-    assert.deepEqual(await read(), before);
+    assert.deepEqual(withoutH2(await read(BINARY)), withoutH2(before));
   });
 
   await useStacks(t, lab, LAST_RELEASE.commit);
@@ -194,4 +233,19 @@ async function walk(t: Deno.TestContext, lab: FleetLab, folder: string): Promise
     log.close();
     assert.deepEqual(kept.map((entry) => [...entry.data]), [[...data]]);
   });
+}
+
+const withoutH2 = (found: object): unknown =>
+  Object.fromEntries(Object.entries(found).filter(([key]) => !key.startsWith("h2/")));
+
+/** Waits until `web` runs on every node, and every node's port reaches all of its containers. */
+async function untilServed(lab: FleetLab): Promise<void> {
+  await lab.converged("web", 3);
+  const addresses = lab.lab.hosts.flatMap(({ address }) => Array<string>(6).fill(address));
+  await until("every page arrives", async () => {
+    for (const address of addresses) {
+      if ((await fetchPage(lab, address)).stdout !== "hello\n") return false;
+    }
+    return true;
+  }, 120_000);
 }

@@ -1,6 +1,6 @@
 /** Fills a cluster of a release through that release's own command line, and reads it back. */
 import assert from "node:assert/strict";
-import type { FleetLab } from "./fleet_lab.ts";
+import { BINARY, type FleetLab } from "./fleet_lab.ts";
 import {
   CLOCK_STANDBY,
   MAIL_STOPPED,
@@ -17,6 +17,7 @@ import { RaftLogStore } from "@/src/adapters/sqlite/raft_log_store.ts";
 import { silentLogger } from "@/src/base/log.ts";
 import { EDIT_LABEL } from "@/src/model/project_files/stored_edits.ts";
 import { until } from "../../support/until.ts";
+import { capture, type Output } from "@/src/adapters/lab_hosts/process.ts";
 
 // On Engine 28, other nodes of 3cc8c55 reach a container only on its first network.
 const FIRST = `
@@ -29,7 +30,7 @@ fleet node update --label-add disk=ssd h3
 create="fleet service create -q -d --no-resolve-image --stop-grace-period 1s"
 $create --name web --mode global -p 8080:80 --secret word \\
   --config source=page,target=/www/index.html busybox httpd -f -h /www
-$create --detach=false --name db --network back --constraint node.role==manager --mount source=rows,target=/rows \\
+$create --detach=false --name db --network back --constraint node.hostname==h1 --mount source=rows,target=/rows \\
   busybox sh -c 'echo row >>/rows/all; exec sleep 9999'
 echo 'a long passphrase' >pass`;
 
@@ -95,12 +96,15 @@ fleet backup --passphrase-file pass old.backup`;
   assert.equal(code, 0, stdout + stderr);
 }
 
-/** Everything that an upgrade must leave as it is. */
+/** Everything that an upgrade must leave as it is. `binary` has the version of h1's agent. */
 export async function contents(
   lab: FleetLab,
   release: Release,
   extras: readonly Extra[],
+  binary: string = BINARY,
 ): Promise<Record<string, unknown>> {
+  const run = (args: readonly string[]): Promise<Output> =>
+    capture([binary, ...args], { env: lab.host("h1").env(), timeoutMs: 300_000 });
   const found: Record<string, unknown> = {};
   for (const path of ["/nodes", "/services", "/secrets"]) {
     const rows = await lab.get<{ ID: string; Spec: { Labels?: Record<string, string> } }[]>(
@@ -128,23 +132,25 @@ export async function contents(
     ...(SCRIPTS[release].includes(THIRD) ? ["notify ls -q", "stack history wiki 1"] : []),
   ];
   await Promise.all(lines.map(async (line) => {
-    const { code, stdout, stderr } = await lab.try("h1", ...line.split(" "));
+    const { code, stdout, stderr } = await run(line.split(" "));
     assert.ok(code === 0 && stdout.trim(), `${line}: ${stderr}`);
     found[line] = stdout;
   }));
-  if (SCRIPTS[release].includes(SECOND)) found["volumes"] = await volumeNames(lab);
+  if (SCRIPTS[release].includes(SECOND)) {
+    found["volumes"] = volumeNames(await run(["volume", "ls", "--format", "{{.Name}} {{.Note}}"]));
+  }
   found["policy"] =
     (await lab.get<{ MovesPerMinute: number }>("h1", "/fleet/policy")).MovesPerMinute;
   for (const { host, id } of [...await lab.containers("web"), ...await lab.containers("db")]) {
-    found[id] = (await lab.host(host).docker(["inspect", "-f", "{{.State.StartedAt}}", id])).stdout;
+    found[`${host}/${id}`] =
+      (await lab.host(host).docker(["inspect", "-f", "{{.State.StartedAt}}", id])).stdout;
   }
   return found;
 }
 
 /** Leaves out the previous standby copies, because each new copy makes another one. */
-async function volumeNames(lab: FleetLab): Promise<string[]> {
-  const listed = await lab.fleet("h1", "volume", "ls", "--format", "{{.Name}} {{.Note}}");
-  const lines = listed.trim().split("\n").filter((line) => !line.endsWith("the previous copy"));
+function volumeNames({ stdout }: Output): string[] {
+  const lines = stdout.trim().split("\n").filter((line) => !line.endsWith("the previous copy"));
   assert.match(lines.join("\n"), /^rows\b/m);
   return lines.map((line) => line.split(" ")[0]!);
 }
@@ -161,15 +167,29 @@ export async function useStacks(
   }
 }
 
+export const fetchPage = (lab: FleetLab, address: string): Promise<Output> =>
+  lab.host("h3").exec(["curl", "-sSm5", "--noproxy", "*", `${address}:8080`]);
+
+/** The containers of a service, each with its host and the time of its last start. */
+export async function starts(lab: FleetLab, service: string): Promise<string[]> {
+  return await Promise.all((await lab.containers(service)).map(async ({ host, id }) => {
+    const { stdout } = await lab.host(host).docker(["inspect", "-f", "{{.State.StartedAt}}", id]);
+    return `${host} ${id} ${stdout}`;
+  }));
+}
+
+/** Counts on across calls, so that each config has a new name. */
+let round = 0;
+
 /** Fetches pages from every node and writes configs, until the returned function is called. */
 export function beginRequests(
   lab: FleetLab,
 ): () => Promise<{ written: string[]; failed: string[] }> {
   const written: string[] = [], failed: string[] = [];
-  let round = 0, busy: Promise<void> | undefined;
+  let busy: Promise<void> | undefined;
   const once = async (): Promise<void> => {
     const { address } = lab.lab.hosts[++round % lab.lab.hosts.length]!;
-    const page = await lab.host("h3").exec(["curl", "-sSm5", "--noproxy", "*", `${address}:8080`]);
+    const page = await fetchPage(lab, address);
     if (page.stdout !== "hello\n") {
       failed.push(`${new Date().toISOString()} ${address}: ${page.stderr}`);
     }

@@ -20,13 +20,14 @@ old exec web.1 -- sh -c 'echo hello >/www/index.html'
 printf '{"name":"ann","password":"%s"}' "$(old user add -q ann)" >login
 old user token create --name script ann >token`;
 
+/** `./fleet` is the installed executable. */
 const CHECK = `
-[ "$(old exec web.1 -- cat /run/secrets/word /www/index.html | xargs)" = "hush hello" ]
-old unlock-key -q | cmp key
-old doctor
+[ "$(./fleet exec web.1 -- cat /run/secrets/word /www/index.html | xargs)" = "hush hello" ]
+./fleet unlock-key -q | cmp key
+./fleet doctor
 [ "$DOMAIN" ] || exit 0
 get() { curl -fsSm5 --noproxy '*' "$@"; }
-[ -s root ] || old domain root >root
+[ -s root ] || ./fleet domain root >root
 get --cacert root --resolve web.lan:443:$ADDRESS https://web.lan/ | grep hello
 get -H "Authorization: Bearer $(cat token)" ${UI}/api/nodes
 # A login hashes the password, which takes seconds on a busy machine.
@@ -38,7 +39,6 @@ export const upgradeOnlyManager = (t: Deno.TestContext, release: Release): Promi
 async function walk(t: Deno.TestContext, lab: FleetLab, release: Release): Promise<void> {
   const host = lab.host("h1");
   const isFirst = release === "3cc8c55";
-  const force = release === LAST_RELEASE.commit ? "" : "--force";
   const old = await releasedBinary(release);
   const folder = await Deno.makeTempDir({ dir: host.layout.folder });
   const head = `cd "${folder}"; old() { "${old}" "$@"; }; new() { "${BINARY}" "$@"; }
@@ -54,29 +54,32 @@ ADDRESS=${host.address} DOMAIN='${isFirst ? "" : "--domain web.lan:80"}'\n`;
   const works = () =>
     until("all works", async () => (await attempt(CHECK)).code === 0, 30_000, 500)
       .catch(() => run(CHECK));
-  const install = async () => {
+  const install = async (binary: string) => {
     await host.stop("agent");
     await stopUpgraded(host.layout.dataDir);
-    await run(`cp -f "${old}" fleet`);
+    await run(`cp -f "${binary}" fleet`);
     await host.startAgent([`${folder}/fleet`], AGENT_ARGS, {
       FLEET_RELEASE_KEY_FILE: `${folder}/no-key.pem`,
     });
   };
 
-  await install();
+  await install(old);
   if (!isFirst) await loadProxyImage([host]);
   await run(FILL);
   await works();
   await run("old backup old.backup");
 
-  await t.step("the old command line upgrades and unlocks it, and containers stay", async () => {
+  await t.step("it is upgraded and unlocked, and containers stay", async () => {
     // The placeholders of 0.4.0 go.
     const list = ["ps", "-aq", "-f", "label=com.docker.swarm.task.id"];
     const before = await host.docker(list);
-    await run(`old upgrade --yes ${force} ${isFirst ? "" : "--unsigned"} --from "${BINARY}"`);
-    await run("old unlock <key");
+    if (release === LAST_RELEASE.commit) {
+      await run(`old upgrade --yes --unsigned --from "${BINARY}"; old unlock <key`);
+    } else {
+      await install(BINARY);
+      await run("new unlock <key");
+    }
     await works();
-    await run("new doctor");
     assert.equal((await host.docker(list)).stdout, before.stdout);
   });
 
@@ -93,16 +96,11 @@ ADDRESS=${host.address} DOMAIN='${isFirst ? "" : "--domain web.lan:80"}'\n`;
     await works();
   });
 
-  await t.step("the old backup leads back, and a downgrade only with the same levels", async () => {
-    const hasSameLevels = (await attempt('[ "$(old __levels)" = "$(new __levels)" ]')).code === 0;
-    const back = await attempt(`new upgrade --yes ${force} --allow-downgrade --from "${old}"`);
-    if (hasSameLevels) {
-      assert.equal(back.code, 0, back.stderr);
-      await run(`old unlock <key; ./fleet --version | grep ${release}`);
-      await works();
-    } else assert.match(back.stderr, /lacks levels .*backup/);
+  await t.step("the old backup leads back, and a downgrade does not", async () => {
+    const back = await attempt(`new upgrade --yes --force --allow-downgrade --from "${old}"`);
+    assert.match(back.stderr, /is too old for .*backup/);
     await run("new leave --force --yes");
-    await install();
+    await install(old);
     await run("old restore --yes old.backup");
     await works();
   });

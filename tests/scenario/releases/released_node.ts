@@ -1,11 +1,11 @@
 /** The sample of a release, which `tests/lab/support/write_sample.ts` has made, in a new folder. */
 import { fromRoot } from "@/scripts/run.ts";
-import { must } from "@/src/adapters/lab_hosts/process.ts";
+import { capture, must } from "@/src/adapters/lab_hosts/process.ts";
 import { silentLogger } from "@/src/base/log.ts";
 import { NodeVolumes } from "@/src/features/volumes/node_volumes/node_volumes.adapters.ts";
 import { OneContainer } from "../../support/backup_node.ts";
 
-/** The releases that have a sample. */
+/** The samples of `write_sample.ts`. `early_releases_test.ts` has those of the releases before. */
 export const SAMPLES = [
   { commit: "b97e407", version: "0.3.0", level: 3 },
   { commit: "89a5b0b", version: "0.4.0", level: 4 },
@@ -34,7 +34,8 @@ export async function releasedNode(commit: string): Promise<ReleasedNode> {
   await must(["tar", "-C", folder, "--no-same-owner", "-xzf", sample]);
   const [dataDir, own] = [`${folder}/node`, `${folder}/engine/fleet-volumes`];
   // Notes and journals have the path that the engine's folder had then.
-  for (const note of (await must(["grep", "-rl", "/docker/", own])).trim().split("\n")) {
+  const { stdout: notes } = await capture(["grep", "-rl", "/docker/", own]);
+  for (const note of notes.split("\n").filter(Boolean)) {
     const text = Deno.readTextFileSync(note);
     Deno.writeTextFileSync(note, text.replace(/[^"]*\/docker(?=\/)/g, `${folder}/engine`));
   }
