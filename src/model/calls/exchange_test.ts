@@ -4,9 +4,8 @@ import { allowedRequest, decodeExchange } from "./exchange.ts";
 Deno.test("only the fields of an exchange are passed on to a node", () => {
   const head = { method: "GET", headers: [["accept", "*/*"]] };
   const whole = { taskId: "t", nodeId: "n", path: "json", ...head, id: "x", received: 1 };
-  const message = { ...whole, exchange: head };
   const more = { type: "assignments", requestId: "r", assignments: {} };
-  assert.deepEqual(decodeExchange({ ...message, ...more }), message);
+  assert.deepEqual(decodeExchange({ ...whole, ...more }), whole);
   assert.deepEqual(decodeExchange({ taskId: "t", path: "json" }), { taskId: "t", path: "json" });
   for (
     const wrong of [
@@ -15,7 +14,7 @@ Deno.test("only the fields of an exchange are passed on to a node", () => {
       { ...whole, path: 1 },
       { ...whole, headers: "accept" },
       { ...whole, headers: [["accept"]] },
-      { ...whole, exchange: { method: "GET", headers: [["accept", 1]] } },
+      { ...whole, headers: [["accept", 1]] },
     ]
   ) {
     assert.throws(() => decodeExchange(wrong), { kind: "invalid" }, JSON.stringify(wrong));

@@ -12,6 +12,7 @@ import { volumesFingerprint } from "../../model/data/volume.ts";
 import { Agent } from "./agent.ts";
 import { MemoryTaskStore } from "./task_store.ts";
 import { Faults } from "../../base/faults.ts";
+import { OWN_LEVELS } from "../../model/upgrade/format.ts";
 
 class Bench {
   readonly clock = new ManualClock();
@@ -55,7 +56,8 @@ class Bench {
 Deno.test("an agent sends its description, heartbeats and the statuses of its tasks", async () => {
   const bench = await new Bench().start();
   const { session, clock } = bench;
-  assert.deepEqual(session.received, [{ type: "hello", description: bench.executor.description }]);
+  const description = { ...bench.executor.description, Levels: OWN_LEVELS };
+  assert.deepEqual(session.received, [{ type: "hello", description }]);
   assert.deepEqual(bench.roles, ["worker"]);
   session.assign([makeTask("t1"), makeTask("t2")]);
   await clock.advance(100);
@@ -295,7 +297,7 @@ Deno.test("a changed description is sent, an unchanged one is not", async () => 
   await bench.clock.advance(20_000);
   assert.deepEqual(bench.session.received.filter(({ type }) => type === "hello").at(-1), {
     type: "hello",
-    description: { Hostname: "renamed" },
+    description: { Hostname: "renamed", Levels: OWN_LEVELS },
   });
   await bench.agent.stop();
 });

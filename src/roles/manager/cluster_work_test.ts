@@ -10,13 +10,14 @@ import { volumesFingerprint } from "../../model/data/volume.ts";
 import { startClusterWork } from "./cluster_work.ts";
 import type { Writer } from "./writer.ts";
 import { leadVolumes } from "@/src/features/volumes/leader_volumes.leader.ts";
+import { OWN_LEVELS } from "../../model/upgrade/format.ts";
 
 Deno.test("a heartbeat whose fingerprint differs from the stored volumes makes the leader ask the node", async () => {
   const clock = new ManualClock();
   const random = new SeededRandom(1);
   const cluster = new TestCluster();
   const group = new Group();
-  const description = { Hostname: "a", Volumes: {} };
+  const description = { Hostname: "a", Volumes: {}, Levels: OWN_LEVELS };
   cluster.addNode("a", { Description: description });
   const write = (run: Parameters<TestCluster["write"]>[0]) =>
     Promise.resolve().then(() => cluster.write(run));

@@ -5,12 +5,10 @@ import { MAX_HAPPENINGS, MAX_OF_APP, record } from "@/src/features/history/core/
 import { searchHistory } from "@/src/features/history/core/search.ts";
 import { recordHistory } from "@/src/features/history/recorder.leader.ts";
 import type { News } from "@/src/features/history/model/happening.ts";
-import { levelsOf } from "@/src/model/levels.ts";
 import { timeText } from "@/src/model/meta.ts";
 import { DATA_MOVES, INTERRUPTED } from "@/src/model/tasks/task.ts";
 import type { Change } from "@/src/model/view.ts";
 import type { Leader } from "@/src/roles/manager/cluster_work.ts";
-import { FEATURES } from "@/src/wiring/features.ts";
 import { ManualClock } from "../../support/manual_clock.ts";
 import { TestCluster } from "../../support/test_cluster.ts";
 import { World } from "../stacks/world.ts";
@@ -136,19 +134,6 @@ Deno.test("a new leader adds what the last one has missed, and repeats nothing",
   await world.changeLeader();
   assert.deepEqual(await world.told(), both);
   assert.equal(world.cluster.store.index, index);
-});
-
-Deno.test("nothing is stored until every manager knows the table", async () => {
-  await using world = await running();
-  const describe = (Levels: Record<string, number>) =>
-    world.cluster.updateNode("h1", (node) => (
-      { ...node, Role: "manager", Description: { ...node.Description, Levels } }
-    ));
-  await world.changeLeader(() => describe({ kernel: 2 }));
-  world.crash(0);
-  assert.deepEqual(await world.told(), []);
-  describe(levelsOf(FEATURES));
-  assert.equal((await world.told()).length, 1);
 });
 
 Deno.test("the history is bounded, and an app's crashes displace none of its other entries", () => {

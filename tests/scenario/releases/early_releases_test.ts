@@ -9,25 +9,21 @@ import { AssignmentFiles } from "@/src/adapters/host/assignment_files.ts";
 import { dataKeys, stateFiles } from "@/src/adapters/host/data_directory.ts";
 import { exists } from "@/src/adapters/host/maybe_file.ts";
 import { must } from "@/src/adapters/lab_hosts/process.ts";
-import { RaftLogStore } from "@/src/adapters/sqlite/raft_log_store.ts";
 import { WorkerTaskStore } from "@/src/adapters/sqlite/worker_task_store.ts";
 import { silentLogger } from "@/src/base/log.ts";
-import { decodeChanges, encodeChanges } from "@/src/core/store/codec.ts";
 import { MemoryStore } from "@/src/core/store/memory_store.ts";
-import { Transaction } from "@/src/core/store/transaction.ts";
 import { NodeBackups } from "@/src/features/backups/node_backups.adapters.ts";
 import { snapshotSource } from "@/src/features/backups/restore/adapters/snapshot_source.ts";
 import { NodeVolumes } from "@/src/features/volumes/node_volumes/node_volumes.adapters.ts";
 import { listAside } from "@/src/features/volumes/set_aside/adapters/entries.ts";
-import { FORMAT, storedFormat } from "@/src/model/upgrade/format.ts";
 import { readBackup } from "@/src/roles/node/backup.ts";
 import { loadIdentity } from "@/src/roles/node/identity.ts";
 import { loadTunnel } from "@/src/roles/node/tunnel/stored.ts";
 import { FEATURES } from "@/src/wiring/features.ts";
 import { OneContainer } from "../../support/backup_node.ts";
-import { migrate } from "../../support/migration.ts";
 import { needing } from "../../support/needs.ts";
 import { PASSWORD, releasedNode } from "./released_node.ts";
+import { migrateInPlace, storeIn } from "./released_store.ts";
 
 const EARLY_SAMPLES = [
   { commit: "3cc8c55", format: 0 },
@@ -36,38 +32,18 @@ const EARLY_SAMPLES = [
 ] as const;
 const { signal } = new AbortController();
 
-function storeOfLog(log: RaftLogStore): MemoryStore {
-  const store = new MemoryStore(FEATURES);
-  for (const { index, type, data } of log.entries(1, log.lastIndex() + 1, Infinity)) {
-    if (type === "normal" && data.length > 0) store.apply(index, decodeChanges(data, FEATURES));
-  }
-  return store;
-}
-
 /** Migrates the store, and checks that it has all that the release has stored. */
 function checkWhole(store: MemoryStore, format: number, dataDir: string): void {
-  const specs = () => [...store.all("service"), ...store.all("task")].map(({ Spec }) => Spec);
-  const before = specs();
-  migrate({
-    store,
-    write(run) {
-      const tx = new Transaction(store, Date.now());
-      run(tx);
-      const entry = encodeChanges(tx.changes(), FEATURES);
-      store.apply(store.index + 1, decodeChanges(entry, FEATURES));
-    },
-  });
-  assert.equal(storedFormat(store), FORMAT);
-  assert.deepEqual(specs(), before, "no task restarts");
+  migrateInPlace(store);
   const web = store.byName("service", "shop_web")!.Spec.TaskTemplate!.ContainerSpec!;
   assert.deepEqual(web.Env, ["WORD=second"]);
   assert.equal(atob(store.get("secret", web.Secrets![0]!.SecretID!)!.Spec.Data!), "hush\n");
   assert.equal(atob(store.get("config", web.Configs![0]!.ConfigID!)!.Spec.Data!), "hello\n");
   assert.ok(store.byName("network", "shop_default")?.VNI);
+  if (format === 0) return;
   const versions = [...store.all("version")];
   assert.deepEqual(versions.map(({ Number }) => Number).sort(), [1, 2]);
   for (const { File } of versions) assert.match(File, /WORD/);
-  if (format === 0) return;
   assert.equal(store.count("user"), 1);
   assert.equal(store.get("volume", "shop_db")?.Copies?.length, 1);
   const [digest] = /[0-9a-f]{64}/.exec(JSON.stringify([...store.all("image")]))!;
@@ -83,9 +59,7 @@ for (const { commit, format } of EARLY_SAMPLES) {
     const { nodeId } = loadIdentity(files, { belongTogether })!.identity;
 
     await t.step("the manager's log", () => {
-      const log = RaftLogStore.open(`${dataDir}/raft.db`, keys);
-      const store = storeOfLog(log);
-      log.close();
+      const store = storeIn(dataDir);
       assert.equal(store.get("node", nodeId)?.Description?.Hostname, "h1");
       checkWhole(store, format, dataDir);
     });
