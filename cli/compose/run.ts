@@ -12,7 +12,6 @@ import type { RunRequest } from "@/src/features/stacks/request/run_request.model
 import { type DeployRequest, unknownService } from "@/src/features/stacks/request/request.model.ts";
 import { taggedImage } from "@/src/model/images/tagged_image.ts";
 import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
-import { checkManagersReadFiles } from "../manager_floor.ts";
 import { composeFlags } from "../project/project_flags.ts";
 import { providing } from "../project/providers.ts";
 import { removeServices } from "../project/remove_services.ts";
@@ -209,7 +208,6 @@ async function create(
 ): Promise<{ ID: string; Name: string; hereId: string | undefined } | number> {
   const { name: stack } = input.desired;
   const details = await managersStack(context.client, stack);
-  checkManagersReadFiles(details);
   if ((await findTakeover(context, input.desired, details))?.containers.length) {
     throw new FleetError(
       "conflict",

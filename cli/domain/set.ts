@@ -1,4 +1,3 @@
-import { checkManagerFloor } from "../manager_floor.ts";
 import { readText } from "../read_text.ts";
 import { Blocks } from "../render/blocks.ts";
 import { defineVerb } from "../verb.ts";
@@ -37,7 +36,6 @@ export const verb = defineVerb({
     if (Object.keys(flags).length > 0) {
       // An empty path removes the setting.
       const file = async (path?: string) => path && await readText(context.env, path);
-      if (trusted?.length) await checkManagerFloor(client, "trusted proxies");
       await client.post("/fleet/domains/settings", {
         body: {
           Email: flags.email,

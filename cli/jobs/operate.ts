@@ -1,6 +1,5 @@
 /** Asks the leader to stop, start or restart services, and follows that. */
 import type { ApiService } from "@/src/client/api_types.ts";
-import { ApiError } from "@/src/client/client.ts";
 import {
   failureOf,
   type NewOperation,
@@ -10,7 +9,6 @@ import {
   type Target,
 } from "@/src/features/stacks/operations/operation.model.ts";
 import { NotConvergedError } from "../exit_codes.ts";
-import { checkManagerFloor } from "../manager_floor.ts";
 import type { ProjectFlags } from "../project/project_flags.ts";
 import type { VerbContext } from "../verb.ts";
 import { followJob } from "./follow.ts";
@@ -46,13 +44,7 @@ export async function followOperation(
     }
     for (const line of Warnings.filter(isNew)) warn(line);
   };
-  let record: Operation;
-  try {
-    record = await client.post("/fleet/operations", { body });
-  } catch (error) {
-    if (error instanceof ApiError) await checkManagerFloor(client, "ordered stops and starts");
-    throw error;
-  }
+  let record = await client.post<Operation>("/fleet/operations", { body });
   return await followJob(context, {
     title: body.Kind === "wait" ? "start" : body.Kind,
     jobs: () => [],

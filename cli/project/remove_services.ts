@@ -5,18 +5,12 @@ import { STACK_LABEL } from "@/src/core/stack/naming.ts";
 import { stackPath } from "@/src/features/stacks/deploy/deployments.client.ts";
 import { stackFilter } from "@/src/features/stacks/records/stack_filter.client.ts";
 import type { DownAnswer, DownRequest } from "@/src/features/stacks/down/down_request.model.ts";
-import {
-  PLACEHOLDER_LABEL,
-  PROJECT_LABEL,
-  stackService,
-} from "@/src/model/stacks/compose_labels.ts";
+import { PLACEHOLDER_LABEL, PROJECT_LABEL } from "@/src/model/stacks/compose_labels.ts";
 import { labelledName } from "@/src/model/containers/container_name.ts";
-import { checkManagerFloor } from "../manager_floor.ts";
 import type { VerbContext } from "../verb.ts";
 import { labelled } from "./compose_project.ts";
 import { followJob, leavable } from "../jobs/follow.ts";
 import { deploymentJob } from "../stack/follow.ts";
-import { dependencyGroups } from "@/src/model/services/dependencies.ts";
 import { AGAIN, poll } from "../poll.ts";
 
 /** The node frees the names within a moment, so the pause begins short and grows. */
@@ -43,13 +37,6 @@ export async function removeServices(
     client.get<ApiNetwork[]>("/networks", { query }),
   ]);
   const path = `${stackPath(stack)}/down`;
-  const going = all.filter(({ Spec }) =>
-    names.length === 0 || names.some((key) => stackService(stack, key) === Spec.Name)
-  );
-  const find = (name: string) => all.find(({ Spec }) => Spec.Name === name);
-  const needsOrder = body.GraceSeconds || dependencyGroups(going, find).length > 1;
-  // An older manager would stop an app and its database at the same time.
-  if (needsOrder) await checkManagerFloor(client, "ordered stops and starts");
   const ask = () => client.post<DownAnswer>(path, { body });
   const farewell = () => [
     `The removal of ${stack} and its volumes may continue in the background: see fleet volume ls`,

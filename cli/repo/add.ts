@@ -3,7 +3,6 @@ import { FleetError } from "@/src/base/errors.ts";
 import { checkRepoUrl, FORGES } from "@/src/features/repos/repo.model.ts";
 import { type ListedRepo, repoNameIn } from "@/src/features/repos/repo_state.model.ts";
 import { segment } from "@/src/client/query.ts";
-import { checkManagerFloor } from "../manager_floor.ts";
 import { choice } from "../spec/values.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { followRepo } from "./follow.ts";
@@ -54,9 +53,6 @@ export const verb = defineVerb({
     const name = flags.name ?? repoNameIn(url);
     if (flags.tokenFile !== undefined && url.startsWith("http:")) {
       context.warn("Others in the network can read the token: use an address with https://");
-    }
-    if ((flags.tag ?? flags.reportUrl ?? flags.rules) !== undefined) {
-      await checkManagerFloor(context.client, "--tag and --report-url");
     }
     const { Hook } = await client.post<{ Hook?: string }>("/fleet/repos", {
       body: {

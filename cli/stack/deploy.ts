@@ -29,7 +29,6 @@ import {
 import type { Deployment } from "@/src/features/stacks/records/model/stack.ts";
 import { confirm } from "../confirm.ts";
 import { EXIT } from "../exit_codes.ts";
-import { checkManagersReadFiles } from "../manager_floor.ts";
 import { oldProxies } from "../project/compose_project.ts";
 import { findTakeover, takeOver } from "../project/takeover.ts";
 import { checkTakeover, takeoverLines, takeoverRequest } from "../project/takeover_plan.ts";
@@ -194,7 +193,6 @@ async function prepare(
   const { client } = context;
   const stack = unchecked.desired.name;
   const details = await managersStack(client, stack);
-  checkManagersReadFiles(details);
   // Writing the cluster's edits into the files must know in which form the cluster keeps them.
   const read = details.HasEdits ? await unchecked.checked() : unchecked;
   const takeover = await findTakeover(context, read.desired, details);

@@ -1,5 +1,4 @@
 import { FleetError } from "@/src/base/errors.ts";
-import { checkManagerFloor } from "../manager_floor.ts";
 import { firstLine } from "../read_text.ts";
 import { storageKeys } from "./storage_keys.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
@@ -55,11 +54,7 @@ export const verb = defineVerb({
         "--new-password is for the present repository: give no address, --env or --remove",
       );
     }
-    if (remove) {
-      // An older manager would forget the password, without which no backup can be read.
-      await checkManagerFloor(client, "changes of the backup repository");
-      return await client.remove("/fleet/repository");
-    }
+    if (remove) return await client.remove("/fleet/repository");
     if (url === undefined && !newPassword) {
       const { URL, Variables = [] } = await client.get<Repository>("/fleet/repository");
       if (URL === undefined) {

@@ -56,6 +56,6 @@ export interface StackDetails extends ListedStack, Pick<Stack, "Rules" | "Data">
   readonly OtherProjects?: readonly string[];
   /** The node that answers. */
   readonly NodeID: string;
-  /** Set if all managers check the `Meaning` of a deployment. An older one would ignore it. */
+  /** Always set. The last release's command line deploys nothing without it. */
   readonly ChecksMeaning?: boolean;
 }

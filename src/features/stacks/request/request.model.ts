@@ -121,7 +121,7 @@ export const DeployRequest = obj({
    * the version `From`, or else of the newest version.
    */
   Project: opt(StackProject),
-  /** If the files mean anything else to the manager, it deploys nothing. See `ChecksMeaning`. */
+  /** If the files mean anything else to the manager, it deploys nothing. */
   Meaning: opt(Meaning),
   /** Whether services that are no longer in the file are removed. */
   Prune: opt(bool),
