@@ -5,6 +5,10 @@ import { NodeBackups } from "@/src/features/backups/node_backups.adapters.ts";
 import { NodeVolumes } from "@/src/features/volumes/node_volumes/node_volumes.adapters.ts";
 import { exists } from "@/src/features/volumes/disks/adapters/folders.ts";
 import { quickRepository } from "./quick_repository.ts";
+import { replaceStep, type Sources } from "@/src/features/volumes/request_sources.adapters.ts";
+import { Checkpoints } from "@/src/features/volumes/checkpoints/adapters/checkpoints.ts";
+import { openBackup } from "@/src/features/backups/restore/adapters/snapshot_source.ts";
+import type { RepositoryAccess } from "@/src/features/backups/repository/model/backup_repository.ts";
 
 const PASSWORD = "a long password";
 
@@ -101,4 +105,22 @@ export async function withBackups(
   } finally {
     await Deno.remove(folder, { recursive: true });
   }
+}
+
+let restores = 0;
+
+/** Replaces the data of volumes and folders with that of a snapshot, as a leader's restore does. */
+export function restoreSnapshot(
+  { volumes, backups }: { readonly volumes: NodeVolumes; readonly backups: NodeBackups },
+  { access, names, snapshot }: { access: RepositoryAccess; names: string[]; snapshot: string },
+): Promise<unknown> {
+  const sources: Sources = {
+    volumes,
+    checkpoints: new Checkpoints(volumes),
+    openBackup: (request, signal) => openBackup(backups.restic.bind(backups), request, signal),
+  };
+  const at = new Date(Date.now() + ++restores).toISOString();
+  const parts = names.map((name) => ({ name, version: snapshot }));
+  const request = { at, source: "repository", access, parts } as const;
+  return replaceStep(sources, "replace", request, new AbortController().signal);
 }

@@ -15,7 +15,6 @@ import { dataNameOf } from "@/src/features/volumes/inventory/handlers/data_name.
 import { ensureReported } from "@/src/features/volumes/inventory/handlers/refresh_records.ts";
 import { chosenSnapshot, snapshotsOf } from "./repository/handlers/read_repository.ts";
 import { changePassword, lockedOutText } from "./repository/handlers/repository_password.ts";
-import { keepsPasswords } from "./repository/core/repositories.ts";
 import { setRepository } from "./repository/handlers/set_repository.ts";
 import { nodeIdOf } from "./restore/restore.routes.ts";
 import { type Route, route } from "@/src/api/routes/route.ts";
@@ -205,8 +204,6 @@ function repositoryJson(view: View, nowMs: number) {
     URL: shownUrl(URL),
     Variables: Object.keys(Env).sort(),
     CreatedAt,
-    // Whether all managers are new enough to remember former repositories and their passwords.
-    KeepsPassword: keepsPasswords(view),
     ...(CommonPlan && { CommonPlan }),
     Volumes: volumes,
   };

@@ -35,12 +35,14 @@ import { noteUnsavedData } from "./schedules/core/unsaved_of_removed.ts";
 import { leadBackups } from "./leader/leader_backups.ts";
 import { FormerState } from "./records/model/former_state.ts";
 import { isFileOfFormerState } from "./restore/core/former_states.ts";
+import { migrations } from "./core/migrations.ts";
 
 export const backups: Feature<OwnBackups> = {
   name: "backups",
   tables: { backup: StackBackups, check: Checks, former: FormerState },
   // The dashboard's pages reload when these tables change.
   liveTables: ["check"],
+  migrations,
   methods,
   sight,
   problems: (view, nowMs) => [

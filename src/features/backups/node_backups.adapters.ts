@@ -1,6 +1,6 @@
 /**
  * The steps of a backup on the node that has the data, and the node's other work with restic: it
- * opens the repository, and lists, fetches and verifies snapshots. The leader requests each step.
+ * opens the repository, and lists and verifies snapshots. The leader requests each step.
  */
 import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
 import { NewestWins } from "@/src/base/newest_wins.ts";
@@ -12,7 +12,6 @@ import type { EngineApi } from "@/src/adapters/docker/engine.ts";
 import { type CommandHost, runCommands } from "./save/adapters/container_commands.ts";
 import { shareDrive } from "@/src/features/volumes/disks/adapters/drives.ts";
 import type { NodeVolumes } from "@/src/features/volumes/node_volumes/node_volumes.adapters.ts";
-import { snapshotSource } from "./restore/adapters/snapshot_source.ts";
 import { Restic } from "./repository/adapters/restic.ts";
 import { type Backup, dataOf, namesOf } from "./save/adapters/backup_on_node.ts";
 import { Saver } from "./save/adapters/saver.ts";
@@ -172,36 +171,18 @@ export class NodeBackups {
     });
   }
 
-  /**
-   * Lists the snapshots of one volume, or of all if `name` is undefined. `sets` adds the snapshots
-   * that have several volumes or folders.
-   */
+  /** Lists the snapshots of one volume, or of all if `name` is undefined. */
   snapshots(
     access: RepositoryAccess,
     name: string | undefined,
     signal: AbortSignal,
-    sets = false,
   ): Promise<Snapshot[]> {
-    return this.#lists(access).list(name, sets, signal);
+    return this.#lists(access).list(name, signal);
   }
 
   /** Lists the backups of one stack, or of all. */
   stacks(access: RepositoryAccess, signal: AbortSignal, stack?: string): Promise<StackBackup[]> {
     return this.#lists(access).stacks(signal, stack);
-  }
-
-  /**
-   * Fetches a snapshot for an older leader's restore, without replacing the volume's data. Returns
-   * the size of its files in bytes.
-   */
-  async fetch(
-    access: RepositoryAccess,
-    name: string,
-    snapshot: string,
-    signal: AbortSignal,
-  ): Promise<number> {
-    const source = await snapshotSource(this.restic(access), new Map([[name, snapshot]]), signal);
-    return await this.#volumes.received.fetcher.fill(name, source, signal);
   }
 
   /** Verifies a snapshot by reading all its data, which makes restic validate the checksums. */

@@ -4,7 +4,7 @@ import { FILL_WITH_MODES, LIST_WITH_MODES } from "@/tests/support/special_modes.
 import { until } from "@/tests/support/until.ts";
 import { must } from "@/src/adapters/lab_hosts/process.ts";
 import { NodeBackups } from "./node_backups.adapters.ts";
-import { emptyRepository, withBackups } from "@/tests/support/backup_node.ts";
+import { emptyRepository, restoreSnapshot, withBackups } from "@/tests/support/backup_node.ts";
 import { needing } from "@/tests/support/needs.ts";
 import { Faults } from "@/src/base/faults.ts";
 import { ManualClock } from "@/tests/support/manual_clock.ts";
@@ -45,18 +45,15 @@ test("a volume is restored as it was at the moment of the backup", () =>
     await backups.check(access, found[0]!.ID, (count) => read += count, signal);
     assert.ok(read > 1_000);
     await assert.rejects(backups.check(access, "00000000", () => {}, signal), {
-      // A manager of 0.2.0, and `reasonBeforeLevel3`, recognise this sentence.
       message: /^snapshot 00000000 cannot be read/,
       facts: { isUnread: true },
     });
 
-    await backups.fetch(access, "db_data", found[0]!.ID, signal);
-    await assert.rejects(
-      volumes.received.adopt("db_data", "incoming", {}, signal),
-      /a container uses/,
-    );
+    const restore = () =>
+      restoreSnapshot({ volumes, backups }, { access, names: ["db_data"], snapshot: found[0]!.ID });
+    await assert.rejects(restore(), /a container uses/);
     engine.running = false;
-    await volumes.received.adopt("db_data", "incoming", {}, signal);
+    await restore();
     assert.equal(await Deno.readTextFile(`${data}/same`), "two");
     assert.equal(await Deno.readLink(`${data}/link`), "word");
     const { mode, uid } = await Deno.stat(data);
@@ -273,20 +270,18 @@ test("volumes, folders and files of a task are saved in one freeze, and each com
       await Deno.writeTextFile(`${empty}/word`, "three");
 
       const { access } = backup;
-      assert.deepEqual(await backups.snapshots(access, wal, signal), [], "for an old manager");
-      const found = (await backups.snapshots(access, wal, signal, true))[1]!;
+      const found = (await backups.snapshots(access, wal, signal))[1]!;
       assert.deepEqual([found.Volume, found.With, found.Slots], [wal, ["db_data", empty, file], [
         "db.2",
       ]]);
       engine.running = false;
-      for (const name of ["db_data", ...all.others]) {
-        await backups.fetch(access, name, snapshot, signal);
-        await volumes.received.adopt(name, "incoming", {}, signal);
-      }
+      const restore = (...names: string[]) =>
+        restoreSnapshot({ volumes, backups }, { access, names, snapshot });
+      await restore("db_data", ...all.others);
       assert.deepEqual(files.map((each) => Deno.readTextFileSync(each)), ["two", "two", "two"]);
       assert.deepEqual([...Deno.readDirSync(empty)], []);
       assert.equal((await Deno.stat(wal)).mode! & 0o777, 0o750);
-      await assert.rejects(backups.fetch(access, "other", snapshot, signal), /has no volume other/);
+      await assert.rejects(restore("other"), /has no volume other/);
     } finally {
       await Deno.remove(outside, { recursive: true });
     }
@@ -302,7 +297,7 @@ test("keep rules follow a replica through snapshots with and without its compani
       (await backups.save(what, "freeze", "", signal)).snapshot.slice(0, 8);
     const left = async (what: typeof backup) => {
       await backups.tidy(what, { keep: { Last: 1 }, prune: false }, signal);
-      const found = await backups.snapshots(backup.access, undefined, signal, true);
+      const found = await backups.snapshots(backup.access, undefined, signal);
       return [...new Set(found.map(({ ID }) => ID))];
     };
     const sibling = await save(of("db.2", "wal"));
@@ -322,7 +317,7 @@ test("a snapshot is removed if a container started while it was taken", () =>
       return request(method, path, call);
     };
     await assert.rejects(backups.save(backup, "unused", "", signal), /started or stopped/);
-    assert.deepEqual(await backups.snapshots(backup.access, undefined, signal, true), []);
+    assert.deepEqual(await backups.snapshots(backup.access, undefined, signal), []);
   }));
 
 test("a snapshot is removed if a crashing container ran while it was taken", () =>
@@ -338,14 +333,14 @@ test("a failed backup's snapshot that cannot be removed is not offered, and repl
     const server = serveBackups("ann", "secret", ({ method, url }) => {
       if (!url.includes("/snapshots/")) return;
       if (method === "POST") engine.running = ++stored > 1;
-      // An error status would make older versions of restic retry for a minute.
+      // An error status would make an old restic retry for a minute.
       if (method === "DELETE" && isAppendOnly) return new Response();
       if (method === "DELETE") stored--;
     });
     await using _ = { [Symbol.asyncDispose]: server.close };
     const backup = { ...local, access: { ...local.access, url: server.url } };
     const offered = async () =>
-      (await backups.snapshots(backup.access, undefined, signal, true)).map(({ ID }) => ID);
+      (await backups.snapshots(backup.access, undefined, signal)).map(({ ID }) => ID);
     const tidy = () => backups.tidy(backup, { keep: { Last: 1 }, prune: false }, signal);
     engine.running = false;
     await backups.open(backup.access, true, signal);
@@ -404,14 +399,17 @@ function mapped(path: string): { page: Uint8Array } & Disposable {
 }
 
 test("a backup has the writes to a memory-mapped file, although they leave its time as it is", () =>
-  withBackups(async ({ engine, backups, backup, data, folder }) => {
+  withBackups(async ({ engine, backups, backup, data }) => {
     await Deno.writeFile(`${data}/pages`, new Uint8Array(4096));
     using file = mapped(`${data}/pages`);
     const savedByte = async () => {
       const parent = await backups.readAhead(backup, signal);
       const { snapshot } = await backups.save(backup, "freeze", parent, signal);
-      await backups.fetch(backup.access, "db_data", snapshot, signal);
-      return Deno.readFileSync(`${folder}/fleet-volumes/incoming/db_data/next/pages`)[0];
+      const page: number[] = [];
+      const onBytes = (bytes: Uint8Array) => void page.push(...bytes);
+      const args = ["dump", "--quiet", snapshot, "/_data/pages"];
+      await backups.restic(backup.access).command(args, { signal, onBytes });
+      return page[0];
     };
     file.page[0] = 1;
     engine.onPause = () => Promise.resolve(void (file.page[0] = 2));

@@ -4,7 +4,6 @@
  */
 import type { Infer } from "@/src/model/json.ts";
 import { countingBytes, type NodeCalls, serveCalls } from "@/src/roles/exchange/node_calls.ts";
-import { checkReplaceable } from "@/src/features/volumes/replace/adapters/read_only_paths.ts";
 import { Moments } from "./save/adapters/shared_moment.ts";
 import { partFlaws } from "./save/adapters/part_flaws.ts";
 import { isStackName } from "@/src/core/stack/naming.ts";
@@ -107,9 +106,9 @@ export class OwnBackups {
       "backup-blanks": ({ names }, { signal }) => this.#readBlanks(names, signal),
       "backup-unlock": ({ access }, { signal }) => backups.restic(access).clearLocks(signal),
       "backup-stacks": ({ access, stack }, { signal }) => backups.stacks(access, signal, stack),
-      // `sets` adds the snapshots of several volumes. `newest` keeps the newest of the same data.
-      "backup-list": async ({ access, name, sets, newest }, { signal }) => {
-        const snapshots = await backups.snapshots(access, name, signal, sets);
+      // `newest` keeps the newest of the same data.
+      "backup-list": async ({ access, name, newest }, { signal }) => {
+        const snapshots = await backups.snapshots(access, name, signal);
         return newest ? newestOfEach(snapshots) : snapshots;
       },
       "backup-check": async ({ access, snapshot }, { signal, say }) => {
@@ -166,16 +165,6 @@ export class OwnBackups {
     const backups = this.#backups;
     return {
       "backup-unused": ({ name }, { signal }) => this.#checkUnused(name, signal),
-      // Only older leaders make the next two calls. They fetch the data for a restore, from old
-      // data that this node has kept, or from a snapshot.
-      "backup-aside": async ({ name, id }, { signal }) => {
-        await this.#checkRestorable(name, signal);
-        return await this.#volumes.received.fetcher.fillFromAside(name, id, signal);
-      },
-      "backup-fetch": async ({ access, name, snapshot }, { signal }) => {
-        await this.#checkRestorable(name, signal);
-        return await backups.fetch(access, name, snapshot, signal);
-      },
       // Reads a piece of the record that describes a stack's backup.
       "backup-recall": ({ access, snapshot, piece }, { signal }) =>
         backups.records.read(access, snapshot, piece.offset, signal),
@@ -194,12 +183,6 @@ export class OwnBackups {
   async #readBlanks(names: readonly string[], signal: AbortSignal): Promise<Blank[]> {
     const located = await Promise.all(names.map((name) => this.#volumes.data.locate(name, signal)));
     return located.flatMap((data) => (data && readBlank(data.name, data.folder)) ?? []);
-  }
-
-  /** Fails before tasks are stopped for a restore that could not put its data in place. */
-  async #checkRestorable(name: string, signal: AbortSignal): Promise<void> {
-    await this.#volumes.refuseStrangers(name, signal);
-    checkReplaceable(await this.#volumes.received.replacer.pathOf(name, signal));
   }
 
   /** @throws FleetError conflict while a container uses the data */

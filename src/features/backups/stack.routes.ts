@@ -15,11 +15,7 @@ import {
   previewRestore,
   startRestore,
 } from "./restore/handlers/restore_request.ts";
-import {
-  backupsOf,
-  checkManagersKnowStackData,
-  stackBackups,
-} from "./restore/handlers/list_backups.ts";
+import { backupsOf, stackBackups } from "./restore/handlers/list_backups.ts";
 import { stackIn } from "@/src/api/routes/lookup.ts";
 import { undoRestore } from "./restore/handlers/undo_request.ts";
 
@@ -77,7 +73,6 @@ export const stackDataRoutes: readonly Route[] = [
     sight: "stack",
     dashboard: "operator",
     async serve(c, { own }) {
-      await own.read(checkManagersKnowStackData);
       const { id } = await own.call("stack.backup", { name: stackIn(c) }, c.req.raw.signal);
       return c.json({ ID: id }, 201);
     },
@@ -111,7 +106,6 @@ export const stackDataRoutes: readonly Route[] = [
     sight: "stack",
     dashboard: "operator",
     async serve(c, { own }) {
-      await own.read(checkManagersKnowStackData);
       await own.call("stack.cancel-job", { name: stackIn(c) }, c.req.raw.signal);
       return c.body(null, 204);
     },
@@ -126,7 +120,6 @@ export const stackDataRoutes: readonly Route[] = [
         include,
         ...(Object.keys(plan).length > 0 && { plan }),
       };
-      await backend.read(checkManagersKnowStackData);
       await backend.call("stack.plan-backups", args, c.req.raw.signal);
       return c.body(null, 204);
     },
@@ -135,7 +128,6 @@ export const stackDataRoutes: readonly Route[] = [
     dashboard: "operator",
     body: [PlanBody, "plan"],
     async serve(c, { backend, body: plan }) {
-      await backend.read(checkManagersKnowStackData);
       await backend.call("stack.plan-backups", { name: ALL_STACKS, plan }, c.req.raw.signal);
       return c.body(null, 204);
     },

@@ -56,7 +56,7 @@ export class StackRecords {
     signal: AbortSignal,
   ): Promise<string> {
     const source = ["--stdin", "--stdin-filename", FILE];
-    // Older versions read the host as a volume's name. With the `@`, it cannot be one.
+    // The host of a volume's snapshot is its name. With the `@`, no volume has this one.
     const args = ["backup", "--json", ...source, "--host", `${origin.stack}@`, ...tagArgs(tags)];
     let snapshotId: string | undefined;
     await this.#open(origin.access).command(args, {
@@ -87,7 +87,7 @@ export class StackRecords {
       if (text.length <= MAX_RECORD_CHARS) return;
       throw new FleetError("invalid", `snapshot ${snapshot} is not the record of a stack`);
     };
-    // Without `--quiet`, old versions print notes on their cache before the file.
+    // Without `--quiet`, an old restic prints notes on its cache before the file.
     const args = ["dump", snapshot, `/${FILE}`, "--quiet"] as const;
     if (offset === 0) await checkRestorable(this.#open(access), [snapshot], signal);
     await readSnapshot(this.#open(access), args, { signal, onBytes });

@@ -15,14 +15,14 @@ test("a stack's snapshots count only with their record, and go as wholes", () =>
     const record = (parts: string[], text = "{}") =>
       backups.records.write(backup, { offset: 0, text, last: { parts, version: 7 } }, signal);
     const [old, kept] = [await save(), await save(), await save()];
-    assert.deepEqual(await backups.snapshots(access, undefined, signal, true), []);
+    assert.deepEqual(await backups.snapshots(access, undefined, signal), []);
     await record([old!]);
     const id = (await record([kept!], "ä".repeat(700_000))).slice(0, 8);
     await record([kept!, "00000000"]);
     await backups.tidy(backup, { keep: { Last: 1 }, prune: false }, signal);
     const [whole, ...others] = await backups.stacks(access, signal);
     assert.deepEqual([whole?.ID, whole?.Version, whole?.Names, others], [id, 7, ["db_data"], []]);
-    const [listed] = await backups.snapshots(access, "db_data", signal, true);
+    const [listed] = await backups.snapshots(access, "db_data", signal);
     assert.deepEqual([listed?.ID, listed?.Moment], [kept, id]);
     const rest = await backups.records.read(access, id, 699_998, signal);
     assert.deepEqual(rest, { Text: "ää", IsLast: true });

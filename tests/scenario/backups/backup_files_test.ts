@@ -141,18 +141,14 @@ Deno.test("a restore of a path waits for no job: it is refused, or ends when dat
   await ended;
 });
 
-Deno.test("an older node or manager gets one refusal for single files", async () => {
+Deno.test("a node of another version holds up only the files that go to it", async () => {
   using world = await backedUpShop();
-  const downgrade = (id: string) =>
-    world.change(id, ({ Description }) => ({
-      Description: { ...Description, Levels: levelsUpTo(5) },
-    }));
-  downgrade("node2");
+  world.change("node2", ({ Description }) => ({
+    Description: { ...Description, Levels: levelsUpTo(7) },
+  }));
   assert.equal((await world.list("/media/a")).Total, 1);
   await assert.rejects(
     world.put(),
     /node h2 has a version of fleet that is too old/,
   );
-  downgrade("node1");
-  await assert.rejects(world.list(""), /manager h1 has a version of fleet that is too old/);
 });

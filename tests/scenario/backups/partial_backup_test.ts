@@ -8,7 +8,6 @@ import { planRestores } from "@/src/features/backups/restore/core/restore_plan.t
 import { stackProblems } from "@/src/features/backups/schedules/core/stack_backup_problems.ts";
 import type { Snapshot } from "@/src/features/backups/records/model/snapshot.ts";
 import { timeText } from "@/src/model/meta.ts";
-import { levelsUpTo } from "../../support/levels.ts";
 import { makeTask } from "../../support/make_task.ts";
 import { SHOP, shopFile, stackDataWorld } from "../volumes/stack_data_world.ts";
 
@@ -18,11 +17,6 @@ const HOUR_MS = 3_610_000;
 
 const setState = (world: World, id: string, State: "ready" | "down") =>
   world.change(id, ({ Status }) => ({ Status: { ...Status, State } }));
-
-const setLevel5 = (world: World, id: string) =>
-  world.change(id, ({ Description }) => ({
-    Description: { ...Description, Levels: levelsUpTo(5) },
-  }));
 
 const sentences = ({ store, clock }: World): string =>
   [...stackProblems(store, clock.now())].map(({ Sentence }) => Sentence).join("\n");
@@ -121,14 +115,6 @@ Deno.test("a partial backup is restored only by its id, and leaves the missing p
   const { Warnings } = await world.ask(`${SHOP}/restore`, { Backup: partial });
   assert.match(Warnings.join("\n"), /not whole[^]*shop_media was left out .* stays as it is/);
   assert.deepEqual(world.state().LastRestore!.Names, ["shop_db", "shop_files"]);
-});
-
-Deno.test("a manager of 0.5.0 would take a partial backup for a whole one, so none is made", async () => {
-  using world = await stackDataWorld();
-  setLevel5(world, "node1");
-  setState(world, "node3", "down");
-  await assert.rejects(world.ask(`${SHOP}/backup`, {}));
-  assert.deepEqual(world.seen.filter((call) => /backup/.test(call)), []);
 });
 
 Deno.test("a task with a missing part is frozen, although its label asks for a stop", async () => {

@@ -196,10 +196,7 @@ Deno.test("checks expect each backup that they have seen, unless fleet may have 
   await world.clock.advance(5_000);
   assert.deepEqual(expected(), ["new"]);
 
-  // A node of 0.4.0 names no removed backups, and neither does a failure.
-  world.answers.delete("backup-tidy");
-  await world.backUp();
-  assert.deepEqual(expected(), []);
+  // A failure names no removed backups.
   for (const node of ["h2", "h3"]) world.fail(`${node} backup-tidy`);
   await world.backUp();
   assert.deepEqual(expected(), []);
@@ -233,20 +230,10 @@ Deno.test("no worker gets the person's password, and a failed check is a problem
   assert.match(world.said(), /up to date/);
 });
 
-Deno.test("nothing is checked while a manager is older", async () => {
-  using world = await checkedWorld();
-  world.change("node1", ({ Description }) => (
-    { Description: { ...Description, Levels: levelsUpTo(4) } }
-  ));
-  await world.clock.advance(8 * 24 * 3_600_000);
-  await assert.rejects(world.ask(`${REPOSITORY}/repair`, {}), /upgrade it first/);
-  assert.deepEqual([world.asked, world.store.count("check")], [[], 0]);
-});
-
 Deno.test("a failed check names an older node, which may be the only one with the disk", async () => {
   using world = await checkedWorld();
   world.change("node2", ({ Description }) => (
-    { Description: { ...Description, Levels: { ...Description!.Levels, volumes: 4 } } }
+    { Description: { ...Description, Levels: levelsUpTo(7) } }
   ));
   for (const node of ["h1", "h3"]) world.fail(`${node} backup-inspect`);
   await world.backUp();

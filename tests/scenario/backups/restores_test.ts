@@ -189,12 +189,8 @@ Deno.test("missing data is left out of a backup, and comes back on its node with
   assert.deepEqual(cluster.night(), ["n1"]);
 });
 
-Deno.test("a schedule saves each replica, also while stopped, but no new start while a node is old", async () => {
+Deno.test("a schedule saves each replica, also while stopped, and after a new start", async () => {
   const cluster = await Cluster.with([...THREE, "n4"], ["data"], replicas(3));
-  cluster.addNode("old", {
-    Spec: { Availability: "drain" },
-    Description: { Levels: levelsUpTo(3) },
-  });
   cluster.schedule();
   cluster.scale("db", 0);
   await cluster.run();
@@ -206,12 +202,6 @@ Deno.test("a schedule saves each replica, also while stopped, but no new start w
   cluster.perform("volume.reset", { name: "data" });
   await cluster.run();
   assert.deepEqual(cluster.places("db"), ["n1", "n2", "n4"]);
-  assert.deepEqual([cluster.night(), cluster.night()], [["n1"], ["n1"]]);
-  assert.match(
-    cluster.volume().LastBackup!.Problem!,
-    /fleet volume backup --node n4 data continues/,
-  );
-  for (const nodeId of ["n2", "n4"]) cluster.backUp({ nodeId });
   assert.deepEqual(cluster.night(), ["n1", "n2", "n4"]);
 });
 
@@ -337,11 +327,14 @@ Deno.test("data that a move has set aside comes back with its companions, withou
   assert.deepEqual(cluster.places("db"), ["n1", "n2"]);
 });
 
-Deno.test("a restore on a node below the floor is refused", async () => {
+Deno.test("a restore on a node of another version is refused", async () => {
   const cluster = await Cluster.with(["n1"], ["data", "wal"]);
   cluster.backUp();
   const [planned] = cluster.plan().restores;
-  cluster.updateNode("n1", (node) => ({ ...node, Description: { Hostname: "n1", Volumes: {} } }));
+  cluster.updateNode(
+    "n1",
+    (node) => ({ ...node, Description: { ...node.Description, Levels: levelsUpTo(7) } }),
+  );
   assert.match(told(cluster.plan()).join(), /^node n1 has a version .*: upgrade it first/);
   assert.throws(() => cluster.begin(planned!), /n1 has a version .*: upgrade it first/);
 });

@@ -90,7 +90,7 @@ export class RepositoryUser {
 
   stackBackups = (stack: string) => this.#lists().stacks(signal, stack);
 
-  volumeBackups = () => this.#lists().list(undefined, true, signal);
+  volumeBackups = () => this.#lists().list(undefined, signal);
 
   #lists(): BackupLists {
     return new BackupLists(this.repository.restic, this.access);

@@ -5,11 +5,8 @@ import { generationOf } from "@/src/model/data/data_records.ts";
 import { dataOf } from "@/src/core/data/location/task_data.ts";
 import { withUse } from "@/src/core/data/location/uses.ts";
 import { reportVolumes } from "@/src/features/volumes/inventory/core/volume_reports.ts";
-import { levelsUpTo } from "../../support/levels.ts";
 import { specOf } from "../access/accounts_world.ts";
-import type { ControlContext } from "@/src/core/control/context.ts";
 import { placeOfSlot } from "@/src/core/data/location/places.ts";
-import { forgetVolume } from "@/src/features/volumes/inventory/core/volume_records.ts";
 import { planRestores } from "@/src/features/backups/restore/core/restore_plan.ts";
 import {
   stackFigures,
@@ -285,40 +282,6 @@ Deno.test("a schedule goes on with replaced data that its node has found in orde
   await world.clock.advance(HOUR_MS + 10_000);
   const { ID, Problem } = world.state().LastBackup!;
   assert.deepEqual([ID === before, Problem], [false, undefined]);
-});
-
-Deno.test("with a node of 0.3.0, a schedule does not back up a new start", async () => {
-  for (const wasFilled of [true, false]) {
-    using world = await stackDataWorld();
-    world.write((tx) =>
-      tx.create("node", {
-        ID: "old",
-        Role: "worker",
-        Status: { State: "down" },
-        Spec: { Role: "worker", Availability: "drain" },
-        Description: { Levels: levelsUpTo(3) },
-      })
-    );
-    world.write((tx) => {
-      const volume = tx.get("volume", "shop_db")!;
-      tx.update("volume", { ...volume, Places: [{ ...volume.Places[0]!, Filled: wasFilled }] });
-    });
-    await world.ask(`${SHOP}/plan-backups`, { Schedule: "@every 1h", Keep: { Last: 1 } });
-    await world.ask(`${SHOP}/backup`, {});
-    world.write((tx) => {
-      forgetVolume({ tx } as ControlContext, { name: "shop_db", nodeId: "node3" });
-    });
-    world.place("shop_db", { "shop_db.1": "node3" });
-    await world.clock.advance(HOUR_MS + 10_000);
-    const whole = () => world.backups.filter(({ Missing }) => !Missing);
-    assert.equal(whole().length, wasFilled ? 1 : 2);
-    if (!wasFilled) continue;
-    const [missing] = world.state().LastBackup!.Missing!;
-    assert.match(missing!.Problem, /shop_db began empty .* stack restore shop/);
-    await world.ask(`${SHOP}/backup`, {});
-    await world.clock.advance(HOUR_MS + 10_000);
-    assert.equal(whole().length, 3);
-  }
 });
 
 Deno.test("a volume that was removed and restored knows its backup", async () => {

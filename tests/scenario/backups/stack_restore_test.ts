@@ -325,17 +325,15 @@ Deno.test("without room, a restore needs consent before anything stops, and says
 
 Deno.test("a restore that 0.3.0 has left stuck for room is finished by one with consent", async () => {
   using world = await shopWithJobs();
-  const setLevel = (volumes: number) =>
-    world.change(
-      "node1",
-      ({ Description: old }) => ({ Description: { ...old, Levels: { ...old!.Levels, volumes } } }),
-    );
-  setLevel(3);
   world.fail("h3 replace");
   await world.ask(`${SHOP}/restore`, {});
   await world.run();
-  assert.deepEqual([world.state().Job!.Past, world.store.count("service")], [undefined, 0]);
-  setLevel(4);
+  // That release removed the services at once, and noted no past.
+  world.write((tx) => {
+    const { Past: _, ...Job } = world.state().Job!;
+    tx.update("backup", { ...world.state(), Job });
+    for (const { ID } of [...tx.all("service")]) tx.remove("service", ID);
+  });
   world.before.clear();
   world.disk.kept = "nothing";
   await world.lead();

@@ -42,7 +42,7 @@ function world(
         if (what === "backup-key") return open(request) && { id: "1".repeat(64), password };
         if (what !== "backup-restic") return what === "backup-open" ? open(request) : found;
         const version = restics[Number(nodeId?.slice(-1)) - 1];
-        if (version === undefined) throw new FleetError("forbidden", "an older node");
+        if (version === undefined) throw new FleetError("forbidden", "no answer");
         return version;
       });
     return Promise.resolve(answerConnection(resultLines(work)));

@@ -34,7 +34,7 @@ const CALLS: Readonly<Record<string, NodeCall>> = {
   ...{ ...BACKUP_CALLS, ...STATE_CALLS, ...CHECK_CALLS, ...FILE_CALLS },
 };
 /** A leader of 0.7.0 sends these only to nodes that are older than itself. */
-const RETIRED = /^volume-(offer|fetch|keep|adopt|flush|clear)\b/;
+const RETIRED = /^(volume-(offer|fetch|keep|adopt|flush|clear)|backup-(fetch|aside))\b/;
 /** Each line has a request that a release added, the form of its answer, and perhaps a result. */
 const RELEASED = ["b97e407", "89a5b0b", "bd9fb79", "6e96b7d", "cb08cea"]
   .map((commit) => new URL(`../testdata/node_calls_${commit}.txt`, import.meta.url))

@@ -18,6 +18,7 @@ import { readProject } from "@/src/core/stack/load/pasted_project.ts";
 import { projectItems } from "@/src/features/backups/restore/core/project_items.ts";
 import { isTrusted } from "@/src/features/backups/restore/core/project_trust.ts";
 import { api } from "../cluster_api.ts";
+import { restoreSnapshot } from "../../support/backup_node.ts";
 
 const { signal } = new AbortController();
 const tablesOf = async (sealed: Uint8Array) =>
@@ -51,11 +52,10 @@ for (const { commit, version, level } of SAMPLES) {
     const backups = new NodeBackups(engine, volumes, dataDir);
     await backups.start();
     const restored = async (name: string, snapshot: string) => {
-      await backups.fetch(access, name, snapshot, signal);
-      await volumes.received.adopt(name, "incoming", {}, signal);
+      await restoreSnapshot({ volumes, backups }, { access, names: [name], snapshot });
       return node.wordOf(name);
     };
-    const snapshots = await backups.snapshots(access, undefined, signal, true);
+    const snapshots = await backups.snapshots(access, undefined, signal);
     const ofVolumes = snapshots.filter(({ Stack }) => Stack === undefined);
     const ofStacks = await backups.stacks(access, signal);
     const snapshotOf = (name: string) => ofVolumes.find(({ Volume }) => Volume === name)!;

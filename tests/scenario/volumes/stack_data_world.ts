@@ -93,7 +93,6 @@ export async function stackDataWorld(beforeCall: () => void = () => {}) {
       if (call === "data-untouched") return disk.isUntouched(query, node);
       if (what === "project-write") return { written: [] };
       if (what === "update-image") return [];
-      if (what === "backup-fetch") return 10;
       if (what === "backup-stacks") return backups.map(({ text: _, ...one }) => one).reverse();
       if (what === "data-present") return [];
       if (what === "data-offer") {

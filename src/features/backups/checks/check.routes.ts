@@ -2,10 +2,8 @@
  * The routes of `fleet volume check` and `fleet volume repair`. They only store a request for the
  * leader, and clients poll the status until its `Answer` has their request's id.
  */
-import type { Backend } from "@/src/api/backend.ts";
 import { read } from "@/src/api/routes/read.ts";
 import { type Route, route } from "@/src/api/routes/route.ts";
-import { checkFloor } from "@/src/model/cluster/floor.ts";
 import { bool, obj, opt, uint } from "@/src/model/json.ts";
 import type { View } from "@/src/model/view.ts";
 import { CHECKS, type CheckStatus, currentCheck } from "../records/model/repository_check.ts";
@@ -22,11 +20,6 @@ function checkStatus(view: View): CheckStatus {
   };
 }
 
-/** @throws FleetError if a manager is too old for checks */
-async function requireNewManagers(backend: Backend): Promise<void> {
-  await backend.read((view) => checkFloor(view, "checks of the backup repository"));
-}
-
 export const checkRoutes: readonly Route[] = [
   route("GET /fleet/repository/check", "Show the last check of the backup repository", {
     dashboard: "operator",
@@ -34,7 +27,6 @@ export const checkRoutes: readonly Route[] = [
   }),
   route("POST /fleet/repository/check", "Read all data of the backup repository", {
     async serve(c, { backend }) {
-      await requireNewManagers(backend);
       const { id } = await backend.call("repository.check", { kind: "read" }, c.req.raw.signal);
       return c.json({ ID: id }, 201);
     },
@@ -42,7 +34,6 @@ export const checkRoutes: readonly Route[] = [
   route("POST /fleet/repository/repair", "Repair the backup repository", {
     body: [obj({ Forget: opt(bool) }), "repair"],
     async serve(c, { backend, body: { Forget } }) {
-      await requireNewManagers(backend);
       const kind = Forget ? "forget" : "repair";
       const { id } = await backend.call("repository.check", { kind }, c.req.raw.signal);
       return c.json({ ID: id }, 201);
@@ -50,7 +41,6 @@ export const checkRoutes: readonly Route[] = [
   }),
   route("POST /fleet/repository/cancel-check", "Cancel the repository's check or repair", {
     async serve(c, { backend }) {
-      await requireNewManagers(backend);
       await backend.call("repository.cancel-check", {}, c.req.raw.signal);
       return c.body(null, 204);
     },
@@ -58,7 +48,6 @@ export const checkRoutes: readonly Route[] = [
   route("POST /fleet/repository/limit-checks", "Limit the data that checks read in a day", {
     body: [obj({ DailyBytes: opt(uint) }), "limit"],
     async serve(c, { backend, body: { DailyBytes: bytes } }) {
-      await requireNewManagers(backend);
       await backend.call("repository.limit-checks", { bytes }, c.req.raw.signal);
       return c.body(null, 204);
     },

@@ -6,12 +6,7 @@ import { bool, type Infer, list, obj, oneOf, opt, str, uint } from "@/src/model/
 import { callTable, noAnswer, UNLIMITED } from "@/src/model/calls/node_call.ts";
 import { BackupSubject } from "../repository/model/backup_calls.ts";
 import { Time } from "@/src/features/volumes/jobs/data_calls.model.ts";
-import {
-  BackupOwner,
-  Damage,
-  REPOSITORY_CHECK_LEVEL,
-  RepositoryCheck,
-} from "../records/model/repository_check.ts";
+import { BackupOwner, Damage, RepositoryCheck } from "../records/model/repository_check.ts";
 
 /** What a node needs to open the repository. */
 const credentials = {
@@ -40,7 +35,7 @@ export type Inspection = Infer<typeof Inspection>;
 
 /** `isPacked` sends all arguments as one JSON text. */
 const longRunning = {
-  level: REPOSITORY_CHECK_LEVEL,
+  level: 5,
   isPacked: true,
   timeoutMs: UNLIMITED,
 } as const;

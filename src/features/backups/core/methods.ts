@@ -107,9 +107,10 @@ interface Methods {
       name: string;
       kind: JobKind;
       nodeId?: string;
+      /** The snapshot that a check reads. */
       snapshot?: string;
       scheduled?: boolean;
-      /** All that a restore brings back on `nodeId`. Without it, only `name` is restored. */
+      /** All that a restore brings back on `nodeId`. */
       parts?: readonly RestorePart[];
       /** Allows a restore to delete the old data if the disk has no room to keep it. */
       overwrite?: boolean;

@@ -39,6 +39,12 @@ const ROUTINE: Readonly<Record<string, unknown>> = {
   "drop": [],
 };
 const NEEDS_UPGRADE = /node node1 has a version .*fleet upgrade --all/;
+const RESTORE_A = {
+  name: "a",
+  kind: "restore",
+  nodeId: "node1",
+  parts: [{ Name: "a", Snapshot: "11111111", Time: "", Slots: [] }],
+} as const;
 const staged = (...names: string[]) => names.map((name) => ({ name, bytes: 100, kept: "whole" }));
 
 /** Sets up a leader with a store, and a fake node whose responses the test supplies. */
@@ -220,21 +226,14 @@ Deno.test("the lock of a killed run is removed on the machine of that run, and t
   assert.equal(volume("a").Job?.Phase, "run");
 });
 
-Deno.test("a check records that its snapshot is unread, once all managers know the field", async () => {
-  for (const [volumes, reason] of [[2, undefined], [3, "unread"]] as const) {
-    const { lead, answer, volume, write } = world();
-    lead();
-    write((tx) => {
-      const Description = { Levels: { volumes } as Record<string, number> };
-      const manager = { ID: "m", Role: "manager", Spec: {}, Status: { State: "ready" } };
-      tx.create("node", { ...manager, Description } as Node);
-      const Job = { ID: "j", Kind: "check", NodeID: "node1", StartedAt: "", Phase: "run" } as const;
-      tx.update("volume", { ...volume("a"), Job });
-    });
-    await answer("backup-check", new FleetError("invalid", "no", { facts: { isUnread: true } }));
-    const { Problem, Reason } = volume("a").LastCheck!;
-    assert.deepEqual([Problem, Reason], ["no", reason]);
-  }
+Deno.test("a check records that its snapshot is unread", async () => {
+  const { lead, answer, volume, write } = world();
+  lead();
+  const Job = { ID: "j", Kind: "check", NodeID: "node1", StartedAt: "", Phase: "run" } as const;
+  write((tx) => tx.update("volume", { ...volume("a"), Job }));
+  await answer("backup-check", new FleetError("invalid", "no", { facts: { isUnread: true } }));
+  const { Problem, Reason } = volume("a").LastCheck!;
+  assert.deepEqual([Problem, Reason], ["no", "unread"]);
 });
 
 Deno.test("the commands for the time after a backup run even after a failure", async () => {
@@ -318,7 +317,7 @@ Deno.test("the pause of a job counts from the stop of the tasks, also after a ch
     return next;
   };
   let stop = lead();
-  await call("volume.start-job", { name: "a", kind: "restore", snapshot: "11111111" });
+  await call("volume.start-job", RESTORE_A);
   await clock.advance(60_000);
   await answer("stage", staged("a"));
   stop = await changeLeader(stop);
@@ -345,7 +344,7 @@ Deno.test("the pause of a job counts from the stop of the tasks, also after a ch
 Deno.test("a restore ends well although the connection breaks while the data takes its place", async () => {
   const { lead, answer, volume, call, clock } = world();
   lead();
-  await call("volume.start-job", { name: "a", kind: "restore", snapshot: "11111111" });
+  await call("volume.start-job", RESTORE_A);
   await answer("stage", staged("a"));
   await answer("complete", []);
   await answer("replace", new FleetError("unavailable", "the node ended before it answered"));
@@ -418,7 +417,7 @@ Deno.test("two scheduled volumes of one task get one backup, with the rules that
   stop();
 });
 
-Deno.test("a node below the floor begins no backup, and a scheduled one fails with the reason", async () => {
+Deno.test("a node of another version begins no backup, and a scheduled one fails with the reason", async () => {
   const { lead, begin, volume, write, clock, seen, describe } = world();
   describe({ kernel: 4, volumes: 4 });
   await assert.rejects(begin("a"), NEEDS_UPGRADE);

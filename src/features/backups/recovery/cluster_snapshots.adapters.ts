@@ -1,7 +1,6 @@
 /**
  * Saves, lists and fetches the snapshots that a recovery needs besides the volumes: the cluster's
- * state, and the images that only its registry has. Older versions of fleet do not list these
- * snapshots.
+ * state, and the images that only its registry has.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import { timeMs } from "@/src/model/meta.ts";

@@ -2,18 +2,12 @@
  * Asks nodes which of their volumes and folders are on the same disk as the backup repository. Such
  * data would be lost together with its backups, so people get a warning.
  */
-import { isBelowFloor, managerBelowFloor } from "@/src/model/cluster/floor.ts";
 import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
-import type { View } from "@/src/model/view.ts";
 import { BACKUP_CALLS } from "./model/backup_calls.ts";
 
 const CALL = BACKUP_CALLS["backup-disk"];
 /** The most volumes and folders that one node is asked about. */
 const MAX_NAMES = 100;
-
-/** Whether the node is new enough to be asked, and all managers to store its answer. */
-export const knowsDisks = (view: View, nodeId: string): boolean =>
-  !isBelowFloor(view.get("node", nodeId)) && !managerBelowFloor(view);
 
 /**
  * Returns those of each node's volumes and folders (`names`) that are on the repository's disk. A

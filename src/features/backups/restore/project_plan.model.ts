@@ -7,8 +7,6 @@ export interface ProjectPlan {
   readonly NodeID: string;
   /** The node's name, for messages. */
   readonly node: string;
-  /** Whether the node is new enough to write the files. */
-  readonly isNodeUpgraded: boolean;
   /** The request to that node, with the files. */
   readonly order: ProjectOrder;
   /** The command that deploys the written files as the same stack. */

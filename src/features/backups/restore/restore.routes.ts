@@ -105,15 +105,12 @@ async function startJob(
   signal: AbortSignal,
 ): Promise<string> {
   const { name, nodeId, parts, overwrite } = job;
-  // A leader of an older version reads only `snapshot`.
-  const snapshot = parts.length === 1 ? parts[0]!.Snapshot : undefined;
   const args = {
     name,
     kind: "restore",
     nodeId,
     parts,
     ...(overwrite && { overwrite: true }),
-    ...(snapshot !== undefined && { snapshot }),
   } as const;
   return (await backend.call("volume.start-job", args, signal)).id;
 }

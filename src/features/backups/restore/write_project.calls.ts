@@ -53,9 +53,6 @@ export async function returnProject(
   try {
     const plan = await planOf(version);
     if (!plan) return {};
-    if (!plan.isNodeUpgraded) {
-      return { note: `${files} are not checked, because ${plan.node} needs an upgrade` };
-    }
     const answer = await sendInPieces(
       plan.order,
       (piece) => callNode(connection.link, plan.NodeID, WRITE, piece, connection),

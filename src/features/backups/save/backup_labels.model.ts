@@ -28,7 +28,7 @@ type Labels = Readonly<Record<string, string>>;
 
 /**
  * The labels that concern backups. Some of fleet's labels have several spellings, so each is
- * returned in the one that older nodes know too.
+ * returned in its first spelling.
  */
 export function backupLabels(labels: Labels): Record<string, string> {
   const known = [...Object.values(BACKUP_LABELS), ...Object.values(VOLUME_BACKUP_LABELS)];

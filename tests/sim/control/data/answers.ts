@@ -88,7 +88,6 @@ const ANSWERS: Readonly<Record<string, (request: Request) => unknown>> = {
   "volume-drop": ({ machine: { disk }, name }) => void disk.copies.delete(name),
   "backup-read": async (request) => (await transferTime(request), ""),
   "backup-save": save,
-  "backup-fetch": download,
   "backup-check": async (request) => (await transferTime(request), 1),
   "backup-unused": ({ machine, name }) => refuseUsed(machine, name),
   "backup-examine": () => [],

@@ -12,7 +12,6 @@ import {
   currentCheck,
 } from "../../records/model/repository_check.ts";
 import { noRepository } from "../../repository/core/repository_access.ts";
-import { checkFloor } from "@/src/model/cluster/floor.ts";
 
 /** The results of this many repositories are kept, for disks that are used in turn. */
 const MAX_REPOSITORIES = 7;
@@ -21,7 +20,6 @@ const MAX_PROBLEM_CHARS = 2_000;
 
 /** Replaces the stored object with what `change` makes of it. The first change creates it. */
 function updateChecks(tx: Transaction, change: (checks: Checks) => Checks): null {
-  checkFloor(tx, "checks of the backup repository");
   if (!tx.get("check", CHECKS)) tx.create("check", { ID: CHECKS, Repositories: [] });
   tx.update("check", change(tx.get("check", CHECKS)!));
   return null;
@@ -123,7 +121,7 @@ export function recordCheck(
 
 /**
  * Stores restic's id of the repository that the check has opened. The stored id can be missing,
- * because 0.4.0 stored none. It can also be wrong: while nodes use the person's password, that may
+ * as without a key for nodes. It can also be wrong: while nodes use the person's password, that may
  * open another disk too. Does nothing if a person has set the repository anew during the check,
  * which changes its `CreatedAt`.
  */

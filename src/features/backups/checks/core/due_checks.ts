@@ -4,7 +4,6 @@
  */
 import { goodBackup } from "@/src/core/data/jobs/backup_state.ts";
 import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
-import { managerBelowFloor } from "@/src/model/cluster/floor.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import { clusterOf, type View } from "@/src/model/view.ts";
 import { newestBackup } from "../../records/model/stack_backup.ts";
@@ -49,8 +48,7 @@ export function checkDueMs(view: View): number {
   const repository = clusterOf(view)?.BackupRepository;
   const checks = view.get("check", CHECKS);
   if (checks?.Request) return AT_ONCE;
-  // Checks wait until all managers are upgraded to a version that this one works with.
-  if (!repository || managerBelowFloor(view)) return NEVER;
+  if (!repository) return NEVER;
 
   const { regularMs, changedMs, coveredMs } = checks?.Failure
     ? timesAfterFailure(view, timeMs(checks.TriedAt), timeMs(repository.CreatedAt))

@@ -7,12 +7,12 @@ import { currentCheck } from "../../records/model/repository_check.ts";
 
 /**
  * Runs `remove`, which returns the short ids of the backups that it has removed. The stored
- * inventory is empty meanwhile, and stays empty if `remove` fails or does not tell the ids. The
+ * inventory is empty meanwhile, and stays empty if `remove` fails. The
  * next check then makes a new one. So a crash in the middle cannot make a removed backup look lost.
  */
 export async function removingBackups(
   { store, perform }: Pick<JobRun, "store" | "perform">,
-  remove: () => Promise<readonly string[] | null | undefined>,
+  remove: () => Promise<readonly string[]>,
 ): Promise<void> {
   const check = currentCheck(store);
   if (!check?.Inventory?.length) {
@@ -20,9 +20,7 @@ export async function removingBackups(
     return;
   }
   await perform("repository.inventory", { id: check.ID, inventory: [] });
-  const removed = await remove();
-  if (!removed) return;
-  const removedIds = new Set(removed);
+  const removedIds = new Set(await remove());
   const inventory = check.Inventory.map((owner) => ({
     ...owner,
     Backups: owner.Backups.filter((id) => !removedIds.has(id)),

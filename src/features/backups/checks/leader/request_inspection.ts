@@ -4,7 +4,6 @@
  */
 import { FleetError, messageOf } from "@/src/base/errors.ts";
 import type { ArgsOf } from "@/src/model/calls/node_call.ts";
-import { isBelowFloor } from "@/src/model/cluster/floor.ts";
 import { timeText } from "@/src/model/meta.ts";
 import { type Node, nodeName } from "@/src/model/nodes/node.ts";
 import { clusterOf, type View } from "@/src/model/view.ts";
@@ -20,6 +19,7 @@ import {
   type Damage,
   type RepositoryCheck,
 } from "../../records/model/repository_check.ts";
+import { hasOtherVersion } from "@/src/model/upgrade/gate.ts";
 
 const MAX_NODES = 5;
 /** A node gets few attempts, because each one reads the data again. */
@@ -111,10 +111,10 @@ function inspectionArgs(
   };
 }
 
-/** Nodes that are too old come last. Managers come first, because only they get the password. */
+/** Nodes of another version come last. Managers come first, because only they get the password. */
 function nodesToAsk(view: View): Node[] {
   const sorted = nodesForBackups(view).toSorted((a, b) =>
-    Number(isBelowFloor(a)) - Number(isBelowFloor(b)) ||
+    Number(hasOtherVersion(a)) - Number(hasOtherVersion(b)) ||
     Number(b.Role === "manager") - Number(a.Role === "manager")
   );
   return sorted.slice(0, MAX_NODES);

@@ -18,7 +18,7 @@ import {
 } from "./databases.ts";
 import { haveSameBytes } from "./file_copies.ts";
 
-/** Each level of folders holds three descriptors. */
+/** Each open folder holds three descriptors. */
 const MAX_DEPTH = 128;
 /** The kernel's limit for the name of a file. */
 const MAX_NAME_BYTES = 255;
@@ -131,7 +131,7 @@ export class ChangePlanner {
     plan: (inner: Pair) => Promise<Change[]>,
   ): Promise<Change[]> {
     if (pair.names.length === MAX_DEPTH) {
-      const text = `the path has more than ${MAX_DEPTH} levels of folders: add --to FOLDER`;
+      const text = `the path has folders more than ${MAX_DEPTH} deep: add --to FOLDER`;
       throw new FleetError("invalid", text);
     }
     using fetched = pair.fetched?.open(name);

@@ -74,7 +74,7 @@ for (const [layout, setUp] of Object.entries(LAYOUTS)) {
   });
 }
 
-test("a name is found as typed, also if it is decomposed or in Latin-1", async () => {
+test("a name is found as typed, also if it is decomposed, and with escapes if it is not UTF-8", async () => {
   await using node = await savedNode(
     `mkdir data; cd data; ae=$(printf '\\344'); oe=$(printf '\\366')
     mkdir "B\${ae}r"; echo ae >"B\${ae}r/M\${ae}rz"; echo oe >"B\${ae}r/M\${oe}rz"
@@ -83,18 +83,23 @@ test("a name is found as typed, also if it is decomposed or in Latin-1", async (
   const namesIn = async (inner: string, pattern?: string) =>
     (await listSaved(node.restic, { ...node.saved(inner), pattern }, signal)).Entries
       .map(({ Name }) => Name.normalize()).sort();
-  assert.deepEqual(await namesIn("/Bär"), ["März", "Mörz", "Übung"]);
-  assert.deepEqual(await namesIn("/Bär", "Üb*"), ["Übung"]);
-  assert.deepEqual(await namesIn("/Bär/Mürz"), []);
-  for (const [inner, file] of [["/Bär/Mörz", "a"], ["/Bär", "b/$(printf 'M\\366rz')"]] as const) {
+  assert.deepEqual(await namesIn("/B\\xe4r"), ["M\\xe4rz", "M\\xf6rz", "Übung"]);
+  assert.deepEqual(await namesIn("/B\\xe4r", "Üb*"), ["Übung"]);
+  assert.deepEqual(await namesIn("/B\\xe4r/Mörz"), []);
+  for (
+    const [inner, file] of [["/B\\xe4r/M\\xf6rz", "a"], [
+      "/B\\xe4r",
+      "b/$(printf 'M\\366rz')",
+    ]] as const
+  ) {
     const archive = await savedArchive(node.restic, { ...node.saved(inner), as: "x" }, signal);
     await saveArchive(archive, `${node.disk}/out`, file[0]!);
     assert.equal(await node.sh(`cat out/${file}`), "oe\n");
   }
 
   await node.sh("rm -r data/B*");
-  assert.equal((await node.put("/Bär/Mörz")).Added, 1);
-  assert.equal((await node.put("/Bär/Übung")).Added, 1);
+  assert.equal((await node.put("/B\\xe4r/M\\xf6rz")).Added, 1);
+  assert.equal((await node.put("/B\\xe4r/Übung")).Added, 1);
   assert.equal(
     await node.sh("LC_ALL=C ls -b data/B* data; cat data/B*/M*"),
     "data:\nB\\344r\n\ndata/B\\344r:\nM\\366rz\nU\\314\\210bung\noe\n",

@@ -6,7 +6,6 @@ import { basename, dirname } from "node:path";
 import { FleetError } from "@/src/base/errors.ts";
 import { maybeJson } from "@/src/base/parse_json.ts";
 import { readTar, type TarItem, toTarPath, writeTar } from "@/src/base/tar_stream.ts";
-import { escapedBytes } from "@/src/base/typable_path.ts";
 import { findSparseFiles, type SparseFiles } from "../../restore/adapters/sparse_files.ts";
 import { advanced } from "@/src/adapters/host/progress.ts";
 import { cleanPath, dataTitle } from "@/src/model/data/task_data.ts";
@@ -88,17 +87,12 @@ async function listAt(
   const named = withSqliteFiles(top);
   const beside = new Map<string, FileFacts>();
   const Entries: FileFacts[] = [];
-  /** A name in Latin-1 is listed with escapes if the folder also has it in UTF-8. */
-  const taken = new Set<string>();
   let Total = 0;
   await eachEntry(restic, { snapshot, paths: named }, signal, (path, line) => {
     if (named.includes(path)) beside.set(path, factsOf(path, line));
     if (dirname(path) !== top || !fitsPattern(readableName(basename(path)), pattern)) return;
     Total++;
-    if (Entries.length === MAX_LISTED) return;
-    const facts = factsOf(path, line);
-    Entries.push(taken.has(facts.Name) ? { ...facts, Name: escapedBytes(basename(path)) } : facts);
-    taken.add(facts.Name);
+    if (Entries.length < MAX_LISTED) Entries.push(factsOf(path, line));
   });
   const Entry = beside.get(top);
   if (!Entry || Entry.Type === "folder") return { Entry, Entries, Total };

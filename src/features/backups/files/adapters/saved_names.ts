@@ -1,11 +1,11 @@
 /**
  * Lists a snapshot's entries by the bytes of their names, and finds a name as a person has typed
- * it. macOS decomposes `ä` into two characters, and old programs have written it in Latin-1.
+ * it. macOS decomposes `ä` into two characters.
  */
 import { Buffer, isUtf8 } from "node:buffer";
 import { basename, dirname } from "node:path";
 import { maybeJson } from "@/src/base/parse_json.ts";
-import { unescapedBytes } from "@/src/base/typable_path.ts";
+import { escapedBytes, unescapedBytes } from "@/src/base/typable_path.ts";
 import {
   type BytePath,
   bytePath,
@@ -18,9 +18,9 @@ import { exactPaths, hasLostBytes } from "../../repository/adapters/exact_paths.
 
 const isAscii = (text: string): boolean => Buffer.byteLength(text) === text.length;
 
-/** A name that is not UTF-8 is read as Latin-1. */
+/** A name that is not UTF-8 is spelled with escapes, as in `M\xe4rz`. */
 export const readableName = (name: BytePath): string =>
-  isUtf8(Buffer.from(name, "latin1")) ? textPath(name) : name;
+  isUtf8(Buffer.from(name, "latin1")) ? textPath(name) : escapedBytes(name);
 
 /** Equal for all spellings of a name. */
 export const composedName = (name: BytePath): string => readableName(name).normalize();
@@ -59,8 +59,8 @@ export async function savedSpelling(
     const exact = bytePath(typed);
     const hasOneSpelling = isAscii(typed) && unescapedBytes(typed) === exact;
     const alike = hasOneSpelling ? [] : await namesLike(restic, snapshot, path, typed, signal);
-    // The closest spelling wins. A name in Latin-1 has the characters of its text as its bytes.
-    const closest = [exact, unescapedBytes(typed), typed].find((name) => alike.includes(name));
+    // The closest spelling wins.
+    const closest = [exact, unescapedBytes(typed)].find((name) => alike.includes(name));
     path += `/${closest ?? alike[0] ?? exact}`;
   }
   return path;
@@ -77,8 +77,7 @@ async function namesLike(
   const unescaped = unescapedBytes(typed);
   await eachEntry(restic, { snapshot, paths: [folder] }, signal, (path) => {
     const name = basename(path);
-    const isAlike = composedName(name) === typed.normalize() || name === unescaped ||
-      bytePath(readableName(name)) === unescaped;
+    const isAlike = composedName(name) === typed.normalize() || name === unescaped;
     if (dirname(path) === folder && isAlike) names.push(name);
   });
   return names;

@@ -84,11 +84,12 @@ async function eachMatch(
 
 /**
  * A pattern for restic that fits every spelling of the wanted names, and so also some others.
- * Only printable ASCII stays, without `*`.
+ * Only printable ASCII stays, without `*` and escapes.
  */
 function globOf(root: string, { inner, pattern }: Query): string {
   const path = pattern === undefined ? inner : `${inner}/${pattern}`;
-  return literal(root) + path.normalize().split(/[^ -)+-~]+/).map(literal).join("*");
+  return literal(root) +
+    path.normalize().split(/(?:[^ -)+-~]|\\x[0-9a-f]{2})+/).map(literal).join("*");
 }
 
 function versionIn(

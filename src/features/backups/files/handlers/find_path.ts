@@ -11,8 +11,6 @@ import { unescapedBytes } from "@/src/base/typable_path.ts";
 import { NO_NEEDS } from "@/src/core/stack/load/unread_files.ts";
 import type { StackFile } from "@/src/core/stack/stack_file.ts";
 import type { Person } from "@/src/model/access/person.ts";
-import { knowsCall } from "@/src/model/calls/node_call.ts";
-import { checkFloor, upgradeRefusal } from "@/src/model/cluster/floor.ts";
 import { isInside } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
 import { chosenBackup, readRecord } from "../../restore/handlers/restore_request.ts";
@@ -23,7 +21,6 @@ import { earlierPaths, movesSince } from "../../restore/core/moved_project.ts";
 import { movedRecord } from "../../restore/core/moved_record.ts";
 import { checkOwnData } from "../../restore/core/restore_rights.ts";
 import { checkSound, isRestricted } from "../../restore/core/stack_rehearsal.ts";
-import { nodesForBackups } from "../../repository/core/repository_access.ts";
 import {
   dataMountedBelow,
   describePart,
@@ -48,8 +45,6 @@ import {
 import { FILE_CALLS } from "../model/file_calls.ts";
 import { haveSameOrigin } from "../../records/model/backup_origin.ts";
 import { isProjectPart } from "../../records/model/project_parts.ts";
-
-const FILES_WORK = "single files of a backup";
 
 /** The search for a missing path covers this many older backups, and opens this many of them. */
 export const MAX_SEARCHED = 200;
@@ -96,7 +91,6 @@ export async function findPath(request: PathRequest): Promise<FoundPath> {
   if (path.length > MAX_PATH_CHARS || path.includes("\0")) {
     throw new FleetError("invalid", "the path is too long, or has a zero byte");
   }
-  await own.read(checkVersions, signal);
   const backups = await backupsOf(own, stack, person, signal);
   const chosen = chosenBackup(backups, stack, wanted);
   const lookup = await lookUp(request, chosen);
@@ -122,14 +116,6 @@ export async function findPath(request: PathRequest): Promise<FoundPath> {
     "not-found",
     `backup ${chosen.ID} lacks ${path}, and the newest backup with it is ${ID}: use --backup ${ID}`,
   );
-}
-
-/** Any node with restic can read a backup, so one new node is enough. */
-function checkVersions(view: View): void {
-  checkFloor(view, FILES_WORK);
-  const nodes = nodesForBackups(view);
-  const hasNewNode = nodes.some((node) => knowsCall(node, FILE_CALLS["backup-files"]));
-  if (nodes[0] && !hasNewNode) throw upgradeRefusal(nodes[0], FILES_WORK);
 }
 
 /** A backup has a link without the files behind it. They can be there under their real path. */

@@ -2,8 +2,6 @@
 import { bool, type Infer, int, obj, oneOf, opt, str, uint } from "@/src/model/json.ts";
 import type { StackBackup } from "../../records/model/stack_backup.ts";
 
-/** The level of the feature `volumes` that managers and nodes need for single files. */
-export const FILES_LEVEL = 6;
 /** The most entries in the list of a folder. A pattern finds the others. */
 export const MAX_LISTED = 1_000;
 /** SQLite keeps writes in files with these endings beside the database. They travel with it. */

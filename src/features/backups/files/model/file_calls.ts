@@ -7,7 +7,7 @@ import { cleanPath } from "@/src/model/data/task_data.ts";
 import { bool, list, obj, opt, str, uint } from "@/src/model/json.ts";
 import { DataName } from "@/src/features/volumes/jobs/data_calls.model.ts";
 import { snapshot } from "../../repository/model/backup_calls.ts";
-import { FileFacts, FILES_LEVEL, PutResult } from "./backup_files.ts";
+import { FileFacts, PutResult } from "./backup_files.ts";
 import { access } from "@/src/features/volumes/replace/model/repository_access.ts";
 
 const inner = textThat(
@@ -23,7 +23,7 @@ const putting = {
   isDryRun: bool,
 };
 const common = {
-  level: FILES_LEVEL,
+  level: 6,
   isPacked: true,
   timeoutMs: UNLIMITED,
   silenceMs: 600_000,
@@ -53,7 +53,7 @@ export const FILE_CALLS = callTable("volumes", {
   },
   /** Sends a file or folder as a tar archive, in which it has the name `as`. */
   "backup-archive": {
-    level: FILES_LEVEL,
+    level: 6,
     isPacked: true,
     timeoutMs: 600_000,
     args: obj({ ...saved, as: str }),

@@ -43,7 +43,6 @@ function listedVolumeJob(view: View, job: VolumeJob, Names: string[]): RunningJo
     Cancel: cancelOfVolume(view, Names[0]!, job),
     method: "volume.cancel-job",
     end(context) {
-      // An old node's volumes are backed up one by one, under the same id.
       for (const name of Names) endJob(context, { name, id: job.ID, result: cancelled });
     },
   };

@@ -6,11 +6,9 @@ import { FleetError } from "@/src/base/errors.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";
 import type { Settled } from "@/src/core/control/feature.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
-import { managerBelow } from "@/src/model/levels.ts";
 import { timeText } from "@/src/model/meta.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
-import { REPLACE_LEVEL } from "@/src/features/volumes/replace/model/replacement.ts";
 import type { StackJob } from "../../records/model/stack_backup.ts";
 import { stackOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import { sentence } from "./volume_job_ends.ts";
@@ -22,8 +20,8 @@ import {
 } from "../../records/core/stack_records.ts";
 
 /**
- * The phase `stop` of a restore stops the services, and the phase `start` removes them. With older
- * managers, they are removed at once. Returns false if the job has ended.
+ * The phase `stop` of a restore stops the services, and the phase `start` removes them. Returns
+ * false if the job has ended.
  */
 export function progressStackJob(
   context: ControlContext,
@@ -46,25 +44,13 @@ export function progressStackJob(
     ...kept,
     ...change,
     ...(change.Problem !== undefined && { Problem: sentence(change.Problem) }),
-    ...(Note && !hasOldManager(tx) && { Note: sentence(Note) }),
-    ...(mustStopServices && stopServices(context, name)),
+    ...(Note && { Note: sentence(Note) }),
+    ...(mustStopServices && { Past: restorerOf(tx).stop(context, name) }),
   };
-  // Without `Past`, the services were never merely stopped, so they go as soon as data may change.
-  const mustRemoveServices = job.Replacing && (!job.Past || job.Phase === "start");
-  if (mustRemoveServices) restorerOf(tx).takeDown(context, name);
+  if (job.Replacing && job.Phase === "start") restorerOf(tx).takeDown(context, name);
   const partsWithoutTasks = stopsServices(job) ? job.Parts : stopped;
   storeStackJob(tx, name, job, partsWithoutTasks);
   return true;
-}
-
-/** Stops the services, and returns the job's new fields. With `Past`, they can resume later. */
-function stopServices(
-  context: ControlContext,
-  stack: string,
-): Pick<StackJob, "Past" | "Replacing"> {
-  // An older leader would never let stopped services go on. `Replacing` has them removed instead.
-  if (hasOldManager(context.tx)) return { Replacing: true };
-  return { Past: restorerOf(context.tx).stop(context, stack) };
 }
 
 /**
@@ -85,6 +71,3 @@ export function runningJob(view: View, stack: string, id: string): StackJob | un
   const job = view.get("backup", stack)?.Job;
   return job?.ID === id ? job : undefined;
 }
-
-/** Whether a manager is too old for the job's fields `Past` and `Note`. */
-const hasOldManager = (view: View): boolean => !!managerBelow(view, "volumes", REPLACE_LEVEL);

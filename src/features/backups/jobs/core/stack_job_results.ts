@@ -6,7 +6,6 @@ import type { ControlContext } from "@/src/core/control/context.ts";
 import { placeOn } from "@/src/core/data/location/places.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
 import type { StackJob, StackResult } from "../../records/model/stack_backup.ts";
-import { namesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import { withRestoreResult } from "@/src/features/volumes/jobs/core/restore_results.ts";
 import { withBackupResult } from "../../records/core/backup_results.ts";
 import { volumeToFill } from "./new_job.ts";
@@ -56,19 +55,7 @@ function recallBackup(tx: Transaction, Stack: string, name: string, NodeID: stri
 }
 
 /** Only a backup with all of its parts becomes the stack's `GoodBackup`. */
-export function recordBackup(
-  tx: Transaction,
-  stack: string,
-  result: StackResult,
-  saved: readonly StackPart[],
-): void {
-  if (result.Problem !== undefined || result.Missing) {
-    putStackBackups(tx, stack, { LastBackup: result });
-    return;
-  }
-  // `Filled` remembers which data had files, so that a later backup can notice that it began empty.
-  const filled = saved.filter(({ Name, NodeID }) =>
-    placeOn(tx.get("volume", Name), NodeID)?.Filled
-  );
-  putStackBackups(tx, stack, { LastBackup: result, GoodBackup: result, Filled: namesOf(filled) });
+export function recordBackup(tx: Transaction, stack: string, result: StackResult): void {
+  const isWhole = result.Problem === undefined && !result.Missing;
+  putStackBackups(tx, stack, { LastBackup: result, ...(isWhole && { GoodBackup: result }) });
 }

@@ -7,7 +7,6 @@ import { timeText } from "@/src/model/meta.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
 import type { JobResult, MissingPart } from "@/src/model/data/volume_backup.ts";
-import { reasonField } from "../../records/core/job_reasons.ts";
 import { placeOn } from "@/src/core/data/location/places.ts";
 import { checkNobodyElse } from "./job_checks.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";
@@ -73,7 +72,7 @@ export function endJob(
     storeResult(tx, volume, {
       ...factsOfJob(volume, isSaved, nowMs),
       ...result,
-      ...reasonField(tx, reason),
+      ...(reason && { Reason: reason }),
       ...(problem === undefined ? {} : { Problem: sentence(problem) }),
       ...(result.Note === undefined ? {} : { Note: sentence(result.Note) }),
     });
@@ -132,8 +131,7 @@ function failMissingPart(
   const volume = tx.get("volume", Name);
   if (!volume) return;
   const { Job, ...idle } = volume;
-  const reason = reasonField(tx, Cause === "other-data" ? Cause : undefined);
-  const failure = { ...result, ...reason, Problem };
+  const failure = { ...result, ...(Cause === "other-data" && { Reason: Cause }), Problem };
   tx.update("volume", withBackupResult(tx, Job?.ID === result.ID ? idle : volume, failure));
 }
 

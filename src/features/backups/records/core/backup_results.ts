@@ -4,12 +4,10 @@ import type { Volume } from "@/src/model/data/volume.ts";
 import type { JobResult } from "@/src/model/data/volume_backup.ts";
 import { goodBackup } from "@/src/core/data/jobs/backup_state.ts";
 import { nodesInUse } from "./backup_nodes.ts";
-import { managerBelow } from "@/src/model/levels.ts";
 import { lineageOf } from "./lineage.ts";
 import { placeOn } from "@/src/core/data/location/places.ts";
 import { withPlace } from "@/src/core/data/location/uses.ts";
 import { savedSlotsOn } from "@/src/features/volumes/inventory/core/saved_data.ts";
-import { LOSS_LEVEL } from "@/src/features/volumes/inventory/levels.model.ts";
 
 const MAX_SAVED_SLOTS = 1_000;
 
@@ -25,9 +23,8 @@ export function withBackupResult(view: View, before: Volume, result: JobResult):
     return { ...volume, LastBackup: result, ...(good ? { GoodBackup: good } : {}) };
   }
   const { AnewAt: _anewAt, ...place } = placeOn(volume, result.NodeID)!;
-  const hasOldManager = managerBelow(view, "volumes", LOSS_LEVEL);
   // `Origin` identifies the history of this data, so that backups of other data can be told apart.
-  const Origin = hasOldManager ? undefined : lineageOf(before, result.NodeID).origin;
+  const Origin = lineageOf(before, result.NodeID).origin;
   const slots = [...volume.SavedSlots ?? [], ...savedSlotsOn(view, volume, result.NodeID)];
   return {
     ...withPlace(volume, { ...place, ...(Origin && { Origin }), Saved: true }),

@@ -6,7 +6,6 @@ import type { View } from "@/src/model/view.ts";
 import { currentUses, stackOfUse } from "@/src/core/data/location/current_data.ts";
 import { isReady } from "@/src/core/data/location/reach.ts";
 import { othersMounting } from "@/src/features/volumes/inventory/core/stack_data.ts";
-import type { StackRecord } from "../model/stack_backup.ts";
 import { isLeft } from "@/src/core/data/location/places.ts";
 
 /** The blanks of the data that the stack's backups leave out. */
@@ -46,10 +45,3 @@ function isLostForGood(view: View, volume: Volume): boolean {
     places.some(({ NodeID, GoneAt, Shared }) => !Shared && (GoneAt || !isReady(view, NodeID)));
   return isLost && !mayReturn;
 }
-
-/** A record of 0.7.0 has no blanks, so the present ones stand in. */
-export const blanksOfRecord = (
-  view: View,
-  { Stack, LeftOut, Blanks }: StackRecord,
-): readonly Blank[] =>
-  Blanks ?? blanksOfStack(view, Stack).filter(({ Name }) => LeftOut.includes(Name));

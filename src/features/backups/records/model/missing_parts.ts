@@ -2,11 +2,6 @@
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { MissingPart } from "@/src/model/data/volume_backup.ts";
 
-/**
- * The level of the feature `volumes` that brought partial backups. All managers need it to make
- * one, and a node needs it to report which of its parts cannot be saved.
- */
-export const PARTIAL_LEVEL = 6;
 /** How many different reasons a message names. */
 const MAX_NAMED_PROBLEMS = 3;
 

@@ -5,9 +5,6 @@
 import { bool, type Infer, list, obj, oneOf, opt, str, uint } from "@/src/model/json.ts";
 import { PathAccess, type Version } from "@/src/features/stacks/records/model/stack.ts";
 
-/** The level of the feature `volumes` that a node's release needs to write a project's files. */
-export const PROJECT_LEVEL = 5;
-
 /** A file, or a folder with its files. */
 const ProjectItem = obj({
   /** Absolute. */
@@ -78,8 +75,8 @@ function lackText({ Kind, Name }: Lack): string {
 }
 
 /**
- * Whether the project's folder is on a laptop or in Git. `Origin.Node` is then empty. Versions
- * from before level 5 have no `Origin`, so only their author shows that they came from Git.
+ * Whether the project's folder is on a laptop or in Git. `Origin.Node` is then empty. Of a
+ * version without `Origin`, only the author shows that it came from Git.
  */
 export const isOnNoNode = ({ Folder, Author }: Version): boolean =>
   Folder?.Origin ? Folder.Origin.Node === "" : Author.startsWith("repo ");

@@ -6,8 +6,6 @@ import { metaFields, timeMs } from "@/src/model/meta.ts";
 import { clusterOf, type View } from "@/src/model/view.ts";
 import type { BackupCheck } from "@/src/model/data/volume_backup.ts";
 
-/** The level of `volumes` from which nodes check and repair the backup repository. */
-export const REPOSITORY_CHECK_LEVEL = 5;
 /** The id of the only object in the table `check`. */
 export const CHECKS = "repository";
 /**

@@ -11,14 +11,11 @@ import { type BackupOrigin, haveSameOrigin } from "./backup_origin.ts";
 export interface Snapshot extends BackupCheck, BackupOrigin {
   readonly ID: string;
   readonly Volume: string;
-  /**
-   * Host name of the node that held the data; absent if an older version of fleet made the
-   * snapshot.
-   */
+  /** The name of the node that held the data, if the snapshot's tags have it. */
   readonly Node?: string;
   /** The other volumes and folders in the snapshot. */
   readonly With?: readonly string[];
-  /** The slots that used the data; absent if an older version of fleet made the snapshot. */
+  /** The slots that used the data, if the snapshot's tags have them. */
   readonly Slots?: readonly string[];
   /** The stack's name, if the snapshot belongs to the backup of a whole stack. */
   readonly Stack?: string;

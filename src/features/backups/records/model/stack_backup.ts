@@ -40,8 +40,6 @@ import { BackupOrigin } from "./backup_origin.ts";
 import { Blank } from "@/src/model/data/blank_data.ts";
 import { Originals } from "@/src/model/project_files/originals_schema.ts";
 
-/** The level of `volumes` that a stack's backup needs on managers, and on nodes with its data. */
-export const STACK_LEVEL = 3;
 /** The id, in the table `backup`, of the entry whose plan covers all stacks. */
 export const ALL_STACKS = "*";
 /** A stack with this as its schedule is skipped by the schedule for all stacks. */
@@ -70,9 +68,7 @@ export const StackJob = obj({
   Scheduled: opt(bool),
   /** The names that a backup leaves out. */
   LeftOut: opt(list(str)),
-  /**
-   * The parts that could not be saved at a backup's start, and are not in `Parts`. Needs level 6.
-   */
+  /** The parts that could not be saved at a backup's start, and are not in `Parts`. */
   Missing: opt(list(MissingPart)),
   /** The backup that a restore brings back. */
   Backup: opt(str),
@@ -97,14 +93,11 @@ export const StackJob = obj({
   Problem: opt(str),
   StoppedAt: opt(str),
   Bytes: opt(int),
-  /**
-   * The person allows a restore to delete the old data if the disk has no room to keep it. This
-   * field and the following ones exist since 0.4.0.
-   */
+  /** The person allows a restore to delete the old data if the disk has no room to keep it. */
   Overwrite: opt(bool),
   /** The tasks that had already ended when a restore stopped the services. */
   Past: opt(list(PastTask)),
-  /** A guess at the tasks that had ended at the backup. A record of 0.3.0 does not list them. */
+  /** A guess at the tasks that had ended at the backup, if its record has no `Past`. */
   GuessedPast: opt(list(PastTask)),
   /** In the phase `start`: the note on the replaced data, kept here for the job's result. */
   Note: opt(str),
@@ -133,9 +126,9 @@ export const StackResult = obj({
   LeftOut: opt(list(str)),
   /** The data that the backup lacks although no person has excluded it, as on NFS. */
   Elsewhere: opt(list(str)),
-  /** What the app needs besides its data and version, such as a build's files. Since 0.5.0. */
+  /** What the app needs besides its data and version, such as a build's files. */
   Lacks: opt(list(Lack)),
-  /** What a restore has done about the project's folder. Since 0.5.0. */
+  /** What a restore has done about the project's folder. */
   ProjectNote: opt(str),
   /** The volumes, folders and paths inside them that a restore has not brought back. */
   Unrestored: opt(list(str)),
@@ -164,10 +157,7 @@ export const StackBackups = obj({
   LastBackup: opt(StackResult),
   /** The last whole backup. */
   GoodBackup: opt(StackResult),
-  /**
-   * The volumes and folders that were not empty in `GoodBackup`. They are listed here, because a
-   * volume's own entry in the store is removed when a person gives up its data.
-   */
+  /** Has no effect. A migration removes it. */
   Filled: opt(list(str)),
   LastRestore: opt(StackResult),
 });
@@ -204,7 +194,7 @@ export const StackState = obj({
   Version: opt(Version),
   /** The volume or folder behind each mount whose source the compose file does not spell out. */
   Data: Stack.entries.Data,
-  /** The tasks that had ended, so that a restore does not run them again. Absent before level 4. */
+  /** The tasks that had ended, so that a restore does not run them again. */
   Past: opt(list(PastTask)),
   /** By the names of services, the project's files that they could mount in place of copies. */
   Originals: opt(map(Originals)),

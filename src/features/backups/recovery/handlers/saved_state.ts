@@ -85,7 +85,7 @@ export async function savedBackups(
   signal: AbortSignal,
 ): Promise<Snapshot[]> {
   const check = currentCheck(view);
-  const request = { access, sets: true, newest: !check?.Damage };
+  const request = { access, newest: !check?.Damage };
   const listed = await callNode(nodeLink(backend), SELF, BACKUP_CALLS["backup-list"], request, {
     signal,
   });

@@ -5,16 +5,12 @@
 import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
 import { callNode, type CallWatch } from "@/src/model/calls/call_node.ts";
 import { type Node, nodeName } from "@/src/model/nodes/node.ts";
-import {
-  type AnswerOf,
-  type ArgsOf,
-  knowsCall,
-  type NodeCall,
-} from "@/src/model/calls/node_call.ts";
+import type { AnswerOf, ArgsOf, NodeCall } from "@/src/model/calls/node_call.ts";
 import { clusterOf } from "@/src/model/view.ts";
 import { nodesForBackups } from "../../repository/core/repository_access.ts";
 import { accessOf } from "../../repository/model/backup_repository.ts";
 import type { VolumeWork } from "@/src/features/volumes/jobs/volume_work.leader.ts";
+import { hasOtherVersion } from "@/src/model/upgrade/gate.ts";
 
 /** How many nodes are tried for one call. After a failure, the next call begins with others. */
 const MAX_NODES = 5;
@@ -60,7 +56,7 @@ export class RepositoryCalls {
     const request = { access, ...args } as ArgsOf<C>;
     const link = { ...this.#work.options, watch: this.#watch };
     const problems: string[] = [];
-    for (const node of this.#candidates(call, among)) {
+    for (const node of this.#candidates(among)) {
       try {
         const answer = await callNode(link, node.ID, call, request, { signal });
         this.#failedMs.delete(node.ID);
@@ -77,9 +73,9 @@ export class RepositoryCalls {
     );
   }
 
-  #candidates(call: NodeCall, among: readonly string[] | undefined): Node[] {
+  #candidates(among: readonly string[] | undefined): Node[] {
     return nodesForBackups(this.#work.options.store)
-      .filter((node) => knowsCall(node, call) && (among?.includes(node.ID) ?? true))
+      .filter((node) => !hasOtherVersion(node) && (among?.includes(node.ID) ?? true))
       .sort((a, b) => this.#rankOf(a) - this.#rankOf(b))
       .slice(0, MAX_NODES);
   }

@@ -5,7 +5,6 @@
  */
 import { messageOf } from "@/src/base/errors.ts";
 import { Semaphore } from "@/src/base/semaphore.ts";
-import { managerBelow } from "@/src/model/levels.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import type { AnswerOf, ArgsOf, NodeCall } from "@/src/model/calls/node_call.ts";
 import { type Applied, clusterOf } from "@/src/model/view.ts";
@@ -155,8 +154,7 @@ export class StateBackups {
     const { store, clock, logger } = this.#work.options;
     const beganMs = clock.monotonic();
     this.#cancelPlannedSave();
-    // Managers below level 3 cannot store the nodes' key, without which no state is saved.
-    if (!this.#repository() || managerBelow(store, "kernel", 3) || this.#signal.aborted) return;
+    if (!this.#repository() || this.#signal.aborted) return;
     let savedTo: BackupRepository | undefined;
     try {
       // A person may have swapped the repository's disk. This switches to the present one.
@@ -194,7 +192,7 @@ export class StateBackups {
   }
 
   /**
-   * Gives nodes a key of their own, if the repository has none. Older versions gave them the
+   * Gives nodes a key of their own, if the repository has none. Until then they get the
    * person's password, with which they could open the state.
    */
   async #ensureKey(): Promise<void> {

@@ -19,7 +19,7 @@ import {
 const PASSWORD = "the person's password";
 const MINUTE_MS = 60_000;
 
-/** The manager `n1` and the worker `n2`, with a repository as 0.2.0 has stored it. */
+/** The manager `n1` and the worker `n2`, with a repository that has no key for nodes yet. */
 function world() {
   const [cluster, clock] = [new DataCluster(["n1", "n2"]), new ManualClock()];
   const describe = (id: string, Levels: Record<string, number>) =>
@@ -119,16 +119,6 @@ Deno.test("another node stores the state if the leader cannot, and else the lead
   cutOff.delete("n2");
   await pass(1);
   assert.deepEqual([saved, faults.listed()], [[`n2, for nodes, ${PASSWORD}`], {}]);
-});
-
-Deno.test("the state is saved only once all managers are upgraded", async () => {
-  const { saved, describe, pass } = world();
-  describe("n1", { kernel: 2, volumes: 2 });
-  await pass(10);
-  assert.deepEqual(saved, []);
-  describe("n1", levelsOf(FEATURES));
-  await pass(1);
-  assert.equal(saved.length, 1);
 });
 
 Deno.test("the old password's keys go only after a state with the new password", async () => {

@@ -41,12 +41,11 @@ export class BackupLists {
   }
 
   /**
-   * The snapshots of one volume or folder, newest first; without a name, those of all. With `sets`,
-   * the snapshots of several names are listed too, with an entry for each of their names.
+   * The snapshots of one volume or folder, newest first; without a name, those of all. A
+   * snapshot of several names has an entry for each.
    */
-  async list(name: string | undefined, sets: boolean, signal: AbortSignal): Promise<Snapshot[]> {
-    const tags = sets ? [WHOLE, SET, VOID, PART, RECORD] : [WHOLE, VOID];
-    const { found, origins } = await this.#find(tags, signal);
+  async list(name: string | undefined, signal: AbortSignal): Promise<Snapshot[]> {
+    const { found, origins } = await this.#find([WHOLE, SET, VOID, PART, RECORD], signal);
     const restorables = restorablesIn(found);
     const snapshots = new Set(restorables.map(({ snapshot }) => snapshot));
     // A "loss" is data that one backup has and the next lacks, as after a volume was emptied.

@@ -40,7 +40,7 @@ function repository(stack: string | undefined, keep: KeepRules) {
     return id;
   };
   const list = async (): Promise<Pick<Snapshot, "ID" | "Lost" | "LastGoodOf">[]> =>
-    stack ? await lists.stacks(signal) : await lists.list(undefined, true, signal);
+    stack ? await lists.stacks(signal) : await lists.list(undefined, signal);
   return {
     list,
     ids: async () => [...new Set((await list()).map(({ ID }) => ID))],
@@ -119,7 +119,7 @@ for (const [kind, stack] of [["volume", undefined], ["stack", "shop"]] as const)
     assert.equal((await ids()).length, 2);
   });
 
-  Deno.test(`a ${kind}'s backup of 0.3.0 stays if the next one is empty`, async () => {
+  Deno.test(`a ${kind}'s backup without sizes in its tags stays if the next one is empty`, async () => {
     const { save, ids } = repository(stack, { Last: 1 });
     const good = await save({ db: undefined });
     for (let day = 0; day < 3; day++) await save({ db: EMPTY });

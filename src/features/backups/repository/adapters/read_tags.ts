@@ -30,7 +30,7 @@ export interface Part {
   readonly slots: readonly string[];
   /** Where the data is in the snapshot; undefined if the snapshot has nothing else. */
   readonly path?: string;
-  /** The folders above the data, nearest first. Snapshots of 0.3.0 lack them. */
+  /** The folders above the data, nearest first. Absent if no tag has them. */
   readonly parents?: readonly Parent[];
 }
 

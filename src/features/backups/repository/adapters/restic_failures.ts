@@ -6,7 +6,7 @@ import { saysRepositoryIsMissing } from "./restic_words.ts";
 import { shownUrl } from "@/src/features/volumes/replace/model/repository_access.ts";
 
 /**
- * restic's exit codes for three errors, available since restic 0.17. With older versions, the
+ * restic's exit codes for three errors, available since restic 0.17. With an older restic, the
  * errors are recognised by their message text.
  */
 const NO_REPOSITORY = 10;

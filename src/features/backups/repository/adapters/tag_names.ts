@@ -14,7 +14,7 @@
 
 /** A finished snapshot of one name. restic's field for the host has that name. */
 export const WHOLE = "fleet-volume";
-/** A finished snapshot of several names. Older versions do not list it, and so never misread it. */
+/** A finished snapshot of several names. */
 export const SET = "fleet-set";
 /** A live snapshot, which only shortens the time for which containers are frozen. */
 export const PASS = "fleet-pass";
@@ -44,10 +44,7 @@ export const HAS = "fleet-has-";
 export const NEEDS = "fleet-needs-";
 /** Followed by each name that a partial backup could not save. */
 export const MISSING = "fleet-missing-";
-/**
- * On the record of a partial backup. Older versions take it for a part that they cannot find, so
- * they neither list the backup, nor count it in their keep rules, nor remove it.
- */
+/** On the record of a partial backup. It begins like a {@link HAS} tag, and names no part. */
 export const PARTIAL = `${HAS}partial`;
 /** On a record. Followed by the number of the stack's version. */
 export const VERSION = "fleet-version-";

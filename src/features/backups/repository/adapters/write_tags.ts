@@ -21,7 +21,7 @@ import {
 import type { Content, Lineage } from "@/src/features/volumes/content/content.model.ts";
 import { plainId } from "@/src/model/cluster/descent.ts";
 
-/** The node's name in tags. An older leader sends no name, so the host name stands in for it. */
+/** The node's name in tags. Without a name, the host name stands in. */
 export const taggedNode = (name: string = Deno.hostname()): string => name.replaceAll(",", "");
 
 /** Escapes texts and joins them with `=`. restic splits tags at commas; slashes stay readable. */

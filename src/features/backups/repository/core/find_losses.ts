@@ -28,7 +28,7 @@ export interface SavedData {
   /** Equal for a cluster and its ancestors. Other clusters' backups are never compared. */
   readonly cluster?: string | undefined;
   readonly isByHand?: boolean;
-  /** Empty if a version before 0.4.0 made the backup. */
+  /** Empty if the snapshot has no tag of its content. */
   readonly content: Content;
 }
 

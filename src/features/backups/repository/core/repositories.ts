@@ -9,15 +9,11 @@
 import { FleetError } from "@/src/base/errors.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";
 import { findCluster } from "@/src/core/control/lookup.ts";
-import { checkManagersKnow } from "@/src/core/control/manager_versions.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
-import { checkFloor } from "@/src/model/cluster/floor.ts";
-import { managerBelow } from "@/src/model/levels.ts";
 import { timeText } from "@/src/model/meta.ts";
-import type { View } from "@/src/model/view.ts";
 import type { BackupRepository } from "@/src/model/data/volume_backup.ts";
-import { type NodesKey, REPOSITORIES_LEVEL } from "../model/backup_repository.ts";
+import type { NodesKey } from "../model/backup_repository.ts";
 import { disksInTurn, knownRepositories } from "../model/known_repositories.ts";
 import { sealingPassword } from "../../records/model/stack_backup.ts";
 import {
@@ -28,10 +24,6 @@ import {
 const MAX_FORMER = 10;
 /** Five years of monthly changes. A restore tries each password, which takes half a second. */
 const MAX_OLD_PASSWORDS = 60;
-
-/** Whether all managers can store former repositories and passwords. */
-export const keepsPasswords = (view: View): boolean =>
-  !managerBelow(view, "volumes", REPOSITORIES_LEVEL);
 
 /**
  * Makes `next` the cluster's repository; without `next`, the cluster has none. The other known
@@ -52,7 +44,7 @@ function useRepository(
   tx.update("cluster", {
     ...cluster,
     ...(next && { BackupRepository: next }),
-    ...(former.length > 0 && keepsPasswords(tx) && { FormerRepositories: former }),
+    ...(former.length > 0 && { FormerRepositories: former }),
   });
   return null;
 }
@@ -63,11 +55,10 @@ export function setRepository(
   request: ControlArgs<"repository.set">,
 ): null {
   const { url, password, env, key } = request;
-  checkFloor(tx, "changes of the backup repository");
   checkRepository(url, env);
   if (password === "") throw new FleetError("invalid", "a backup repository needs a password");
   const keyless = { URL: url, Password: password, Env: env, CreatedAt: timeText(nowMs) };
-  const given: BackupRepository = key ? withKey(tx, keyless, password, key) : keyless;
+  const given: BackupRepository = key ? withKey(keyless, password, key) : keyless;
   // The present repository comes first, and then the former ones.
   const known = knownRepositories(findCluster(tx));
   // If the cluster knows the requested repository already, the new record replaces the stored one.
@@ -119,18 +110,16 @@ function mergedRecord(
 
 /** The repository with a key for nodes. The person's password moves to `StatePassword`. */
 function withKey(
-  view: View,
   repository: BackupRepository,
   personsPassword: string,
   key: NodesKey,
 ): BackupRepository {
-  checkManagersKnow(view, "kernel", "backups of the cluster's state", 3);
   return {
     ...repository,
     Password: key.password,
     KeyID: key.id,
     StatePassword: personsPassword,
-    ...(key.repository && keepsPasswords(view) && { ID: key.repository }),
+    ...(key.repository && { ID: key.repository }),
   };
 }
 
@@ -149,7 +138,7 @@ export function recordKey(
 ): null {
   const old = findCluster(tx).BackupRepository;
   if (old?.CreatedAt !== createdAt || old.StatePassword !== undefined) return null;
-  return useRepository(tx, withKey(tx, old, old.Password, key), old);
+  return useRepository(tx, withKey(old, old.Password, key), old);
 }
 
 /** Stops using the repository. Its backups stay, and the cluster remembers its password. */
@@ -179,7 +168,6 @@ export function recordPassword(
   { tx }: ControlContext,
   { createdAt, password, key, ownKey, oldKeys }: ControlArgs<"repository.password">,
 ): null {
-  checkFloor(tx, "new passwords of the repository");
   const old = findCluster(tx).BackupRepository;
   if (old?.CreatedAt !== createdAt) {
     throw new FleetError("conflict", "the backup repository was changed meanwhile: try again");
@@ -189,7 +177,7 @@ export function recordPassword(
   const isObsolete = (id: string): boolean => id !== "" && id !== key.id && id !== ownKey;
   // Each password has two keys.
   const OldKeys = [...earlierKeys].filter(isObsolete).slice(0, 2 * MAX_OLD_PASSWORDS);
-  const next = { ...withKey(tx, old, password, key), ...oldPasswords(old, password), OldKeys };
+  const next = { ...withKey(old, password, key), ...oldPasswords(old, password), OldKeys };
   return useRepository(tx, next, old);
 }
 

@@ -1,9 +1,9 @@
 /** Which nodes can open the backup repository, and with which address and key. */
 import { FleetError } from "@/src/base/errors.ts";
-import { nodeLevel } from "@/src/model/levels.ts";
 import type { Node } from "@/src/model/nodes/node.ts";
 import { clusterOf, type View } from "@/src/model/view.ts";
 import { accessOf, type RepositoryAccess } from "../model/backup_repository.ts";
+import { hasOtherVersion } from "@/src/model/upgrade/gate.ts";
 
 export const noRepository = (): FleetError =>
   new FleetError("conflict", "the cluster has no backup repository: fleet volume repository URL");
@@ -18,10 +18,12 @@ export function repositoryAccess(view: View): RepositoryAccess {
   return accessOf(cluster.BackupRepository, cluster);
 }
 
-/** Returns the ready nodes that can use the backup repository. Upgraded nodes come first. */
+/** Returns the ready nodes that can use the backup repository. Those of another version come last. */
 export function nodesForBackups(view: View): Node[] {
   return [...view.all("node")].filter(canRunRestic)
-    .sort((a, b) => nodeLevel(b, "volumes") - nodeLevel(a, "volumes") || (a.ID < b.ID ? -1 : 1));
+    .sort((a, b) =>
+      Number(hasOtherVersion(a)) - Number(hasOtherVersion(b)) || (a.ID < b.ID ? -1 : 1)
+    );
 }
 
 function canRunRestic(node: Node): boolean {

@@ -5,12 +5,7 @@
 import { nodeLink } from "@/src/api/node_answer.ts";
 import { factsOf, FleetError, messageOf } from "@/src/base/errors.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
-import {
-  type AnswerOf,
-  type ArgsOf,
-  knowsCall,
-  type NodeCall,
-} from "@/src/model/calls/node_call.ts";
+import type { AnswerOf, ArgsOf, NodeCall } from "@/src/model/calls/node_call.ts";
 import { boundVolumes } from "@/src/features/volumes/inventory/core/aliases.ts";
 import { nodesForBackups } from "../core/repository_access.ts";
 import { nodeName } from "@/src/model/nodes/node.ts";
@@ -29,6 +24,7 @@ import {
   type CheckedBackup,
   currentCheck,
 } from "../../records/model/repository_check.ts";
+import { nameToList, withFolderNames } from "../../records/model/old_records.ts";
 
 /**
  * A call fails after this long without progress. Listing years of backups may take longer in all.
@@ -37,15 +33,13 @@ const SILENCE_MS = 120_000;
 
 /**
  * The ready nodes that have restic.
- * @param call leaves out the nodes that are too old for this call
  * @throws FleetError unavailable if there is none
  */
 export async function repositoryNodes(
   backend: Backend,
-  call?: NodeCall,
 ): Promise<{ id: string; name: string }[]> {
   const { value } = await backend.read((view) =>
-    nodesForBackups(view).filter((node) => !call || knowsCall(node, call)).map((node) => ({
+    nodesForBackups(view).map((node) => ({
       id: node.ID,
       name: nodeName(node),
     }))
@@ -72,24 +66,14 @@ export async function snapshotsOf(
   if (name !== undefined && !isDataName(name)) {
     throw new FleetError("invalid", `"${name}" is neither a volume name nor a folder for data`);
   }
-  // 0.2.0 saved a folder under the name of a volume with `o=bind`, if a person used that name. So
-  // the snapshots of such a folder are found only in the whole list, and are renamed below.
   const { value: folderByVolume } = await backend.read(boundVolumes);
-  const needsWholeList = name === undefined || [...folderByVolume.values()].includes(name);
-  // `sets` includes the snapshots of several volumes.
   const request = {
-    sets: true,
+    name: nameToList(name, folderByVolume),
     newest: newest && await isUndamaged(backend),
-    ...(needsWholeList ? {} : { name }),
   };
   const found = await askAnyNode(backend, BACKUP_CALLS["backup-list"], request, signal);
   // This adds to each snapshot when it was last checked, and whether it is damaged.
-  const snapshots = await withChecks(backend, found);
-  return snapshots.map((snapshot) => {
-    // `With` names the other data in the snapshot. Only a snapshot of one name is renamed.
-    if (snapshot.With?.length) return snapshot;
-    return { ...snapshot, Volume: folderByVolume.get(snapshot.Volume) ?? snapshot.Volume };
-  });
+  return withFolderNames(await withChecks(backend, found), folderByVolume);
 }
 
 /** Nodes do not know which backups are damaged, so after damage they must list the older ones too. */
@@ -136,7 +120,7 @@ export async function askAnyNode<C extends NodeCall>(
   const request = { ...args, access: accessOf(repository, cluster) } as ArgsOf<C>;
   const watched: C = { ...call, silenceMs: SILENCE_MS };
   const problems: string[] = [];
-  for (const { id: nodeId, name } of await repositoryNodes(backend, call)) {
+  for (const { id: nodeId, name } of await repositoryNodes(backend)) {
     try {
       return await callNode(nodeLink(backend), nodeId, watched, request, { signal });
     } catch (error) {

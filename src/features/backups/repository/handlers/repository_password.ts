@@ -5,7 +5,6 @@
 import type { Backend } from "@/src/api/backend.ts";
 import { nodeLink } from "@/src/api/node_answer.ts";
 import { bad, FleetError, messageOf } from "@/src/base/errors.ts";
-import { checkFloor, isBelowFloor } from "@/src/model/cluster/floor.ts";
 import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
 import { type Node, nodeName } from "@/src/model/nodes/node.ts";
 import { nodesForBackups } from "../core/repository_access.ts";
@@ -70,10 +69,9 @@ export async function lockedOutText(
   }), and makes no backups until it gets the new password`;
 }
 
-/** The nodes that are new enough to change a password, managers first. */
+/** The nodes that can change a password, managers first. */
 function candidates(view: View): Node[] {
-  checkFloor(view, "new passwords of the repository");
-  return nodesForBackups(view).filter((node) => !isBelowFloor(node))
+  return nodesForBackups(view)
     .sort((a, b) => Number(b.Role === "manager") - Number(a.Role === "manager"));
 }
 

@@ -8,15 +8,12 @@ import { messageOf } from "@/src/base/errors.ts";
 import { isOlder } from "@/src/base/versions.ts";
 import { BACKUP_CALLS } from "../model/backup_calls.ts";
 import { NEWER_RESTIC, type RepositoryAccess, RESTIC } from "../model/backup_repository.ts";
-import { knowsDisks, onRepositoryDisk } from "../same_disk.calls.ts";
+import { onRepositoryDisk } from "../same_disk.calls.ts";
 import { sameDiskText } from "../model/same_disk.ts";
 import { placeOn } from "@/src/core/data/location/places.ts";
 import type { Ask, ResticNode } from "./find_opener.ts";
 
-/**
- * The nodes whose restic opens only repositories of the old format, which has no compression.
- * Nodes before 0.3.0 do not tell restic's version, and are left out.
- */
+/** The nodes whose restic opens only repositories of the old format, which has no compression. */
 export async function oldRestics(
   nodes: readonly ResticNode[],
   { url }: RepositoryAccess,
@@ -76,11 +73,9 @@ export async function locationWarnings(
       `the repository is in the folder ${url} of ${opener.name}, because this node cannot use it`,
     );
   }
-  const { value: names } = await backend.read((view) => {
-    // Old nodes and managers cannot handle the question.
-    if (!knowsDisks(view, nodeId)) return [];
-    return [...view.all("volume")].filter((volume) => placeOn(volume, nodeId)).map(({ ID }) => ID);
-  });
+  const { value: names } = await backend.read((view) =>
+    [...view.all("volume")].filter((volume) => placeOn(volume, nodeId)).map(({ ID }) => ID)
+  );
   if (names.length === 0) return warnings;
   const onSameDisk = await onRepositoryDisk(nodeLink(backend), url, [{ nodeId, names }], signal);
   if (onSameDisk.length > 0) warnings.push(sameDiskText(onSameDisk));

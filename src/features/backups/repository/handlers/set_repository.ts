@@ -6,7 +6,6 @@
 import type { Backend } from "@/src/api/backend.ts";
 import { nodeLink } from "@/src/api/node_answer.ts";
 import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
-import { checkFloor, isBelowFloor } from "@/src/model/cluster/floor.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import {
   checkNewPassword,
@@ -33,8 +32,6 @@ interface ClusterFacts {
   readonly cluster: Cluster | undefined;
   /** The ids of the managers. */
   readonly managers: readonly string[];
-  /** The ids of the nodes that are new enough to add the key for nodes. */
-  readonly keyMakers: readonly string[];
 }
 
 /** What the nodes have found at the repository's address. */
@@ -136,19 +133,15 @@ function chooseCredentials(
 
 /**
  * Has the opener create or open the repository, and returns the key for nodes. The key is absent
- * if the opener is too old to add one, or if adding it fails.
+ * if adding it fails.
  */
 async function openWithKey(
   opening: Opening,
-  { managers, keyMakers }: ClusterFacts,
+  { managers }: ClusterFacts,
   ask: Ask,
 ): Promise<{ key?: NodesKey; warnings: string[] }> {
   const { opener, isNew, access, storedKey } = opening;
   if (storedKey) return { key: storedKey, warnings: [] };
-  if (!keyMakers.includes(opener.id)) {
-    await openRepository(opening, ask);
-    return { warnings: [] };
-  }
   // Adding the key shows that an existing repository opens, so only a new one needs this step.
   if (isNew) await openRepository(opening, ask);
   try {
@@ -166,12 +159,10 @@ async function openWithKey(
 }
 
 function readCluster(view: View): ClusterFacts {
-  checkFloor(view, "changes of the backup repository");
   const nodes = [...view.all("node")];
   return {
     cluster: clusterOf(view),
     managers: nodes.filter(({ Role }) => Role === "manager").map(({ ID }) => ID),
-    keyMakers: nodes.filter((node) => !isBelowFloor(node)).map(({ ID }) => ID),
   };
 }
 

@@ -12,12 +12,11 @@ import {
   UNLIMITED,
 } from "@/src/model/calls/node_call.ts";
 import { KeepRules } from "@/src/model/data/volume_backup.ts";
-import { NodesKey, REPOSITORIES_LEVEL } from "./backup_repository.ts";
+import { NodesKey } from "./backup_repository.ts";
 import { DataName } from "@/src/features/volumes/jobs/data_calls.model.ts";
-import { PARTIAL_LEVEL } from "../../records/model/missing_parts.ts";
 import { isSnapshotId } from "../../records/model/snapshot.ts";
 import { StackBackup } from "../../records/model/stack_backup.ts";
-import { PROJECT_LEVEL, WrittenProject } from "../../records/model/project_folder.ts";
+import { WrittenProject } from "../../records/model/project_folder.ts";
 import { Lineage } from "@/src/features/volumes/content/content.model.ts";
 import { access } from "@/src/features/volumes/replace/model/repository_access.ts";
 import { BackupOrigin } from "../../records/model/backup_origin.ts";
@@ -41,7 +40,7 @@ const piece = obj({
 export const BackupSubject = obj({
   access,
   name: opt(DataName),
-  /** The other volumes and folders of the same snapshot. Only for nodes with `DATA_LEVEL`. */
+  /** The other volumes and folders of the same snapshot. */
   others: maybe(list(DataName), []),
   /** The replicas that use the data, such as `shop_db.1`, by the data's name. */
   slots: maybe(map(list(str)), {}),
@@ -51,15 +50,13 @@ export const BackupSubject = obj({
   services: maybe(map(labels), {}),
   /** If set, docker-volume-backup's commands run only in containers with this `exec-label`. */
   execLabel: opt(str),
-  /** Set for the backup of a whole stack. Needs `STACK_LEVEL`. */
+  /** Set for the backup of a whole stack. */
   stack: opt(str),
-  /**
-   * Set if a person has started the backup. Nodes below `LOSS_LEVEL` ignore this and `lineages`.
-   */
+  /** Set if a person has started the backup. */
   isByHand: opt(bool),
   /** By name, values for the snapshot's tags that show if the data was moved or replaced since. */
   lineages: opt(map(Lineage)),
-  /** The names that the backup lacks, on any node. Nodes below `PARTIAL_LEVEL` ignore them. */
+  /** The names that the backup lacks, on any node. */
   missing: opt(list(DataName)),
 });
 export type BackupSubject = Sendable<typeof BackupSubject>;
@@ -93,10 +90,7 @@ const listing = { ...long, resultChars: 128 * 1024 * 1024 } as const;
 const minutes = (count: number) => ({ isPacked: true, timeoutMs: count * 60_000 } as const);
 
 export const BACKUP_CALLS = callTable("volumes", {
-  /**
-   * Opens the repository, or creates it. `oldFormat` asks for the format of restic before 0.14;
-   * nodes before 0.3.0 ignore it.
-   */
+  /** Opens the repository, or creates it. `oldFormat` asks for the format of restic before 0.14. */
   "backup-open": {
     level: 1,
     ...minutes(2),
@@ -105,14 +99,14 @@ export const BACKUP_CALLS = callTable("volumes", {
   },
   /** Answers with those of the names whose data shares a disk with the repository's folder. */
   "backup-disk": {
-    level: REPOSITORIES_LEVEL,
+    level: 5,
     ...minutes(2),
     args: obj({ folder: str, names: list(DataName) }),
     answer: texts,
   },
   /** Answers with those of the names that a backup cannot save now. */
   "backup-examine": {
-    level: PARTIAL_LEVEL,
+    level: 6,
     ...minutes(2),
     args: obj({ names: list(DataName) }),
     answer: maybe(list(obj({ name: str, problem: str })), []),
@@ -128,7 +122,7 @@ export const BACKUP_CALLS = callTable("volumes", {
       quiet,
       /** Files that have not changed since this snapshot are not read again. */
       parent: maybe(textThat((id) => id === "" || isSnapshotId(id), "is not a snapshot"), ""),
-      /** The id under which the nodes freeze their containers together. Needs `STACK_LEVEL`. */
+      /** The id under which the nodes freeze their containers together. */
       moment: opt(str),
     }),
     answer: Saved,
@@ -158,29 +152,19 @@ export const BACKUP_CALLS = callTable("volumes", {
       prune: flag,
       /**
        * Set if the repository is full. The node then deletes the file that holds spare room there,
-       * and writes it again after a call with `prune`. Nodes before 0.5.0 ignore it.
+       * and writes it again after a call with `prune`.
        */
       isFull: flag,
     }),
-    /** The short ids of the removed snapshots. Nodes before 0.5.0 do not tell them. */
-    answer: maybe(list(str)),
+    /** The short ids of the removed snapshots. */
+    answer: texts,
   },
-  /**
-   * Lists snapshots. `sets` adds those of several volumes, which older versions misread. `newest`
-   * keeps only the newest backup of the same data; nodes before 0.6.0 ignore it.
-   */
+  /** Lists snapshots. `newest` keeps only the newest backup of the same data. */
   "backup-list": {
     level: 1,
     ...listing,
-    args: obj({ access, name: opt(DataName), sets: flag, newest: opt(bool) }),
+    args: obj({ access, name: opt(DataName), newest: opt(bool) }),
     answer: list(ListedSnapshot),
-  },
-  /** For older leaders: fetches a snapshot's data for a restore. Answers with its size. */
-  "backup-fetch": {
-    level: 1,
-    ...long,
-    args: obj({ access, name: DataName, snapshot }),
-    answer: uint,
   },
   /** Reads a whole snapshot to verify it. Answers with its size. */
   "backup-check": {
@@ -197,14 +181,6 @@ export const BACKUP_CALLS = callTable("volumes", {
     args: obj({ name: DataName }),
     answer: noAnswer,
   },
-  /** For older leaders: prepares the restore of data that the node kept when it was replaced. */
-  "backup-aside": {
-    level: 2,
-    timeoutMs: UNLIMITED,
-    args: obj({ name: DataName, id: str }),
-    answer: uint,
-  },
-
   /** Answers with restic's version. */
   "backup-restic": { level: 3, ...minutes(2), args: obj({ access }), answer: maybe(str, "") },
   /**
@@ -217,7 +193,7 @@ export const BACKUP_CALLS = callTable("volumes", {
     args: obj({ id: str, step: str }),
     answer: noAnswer,
   },
-  /** Lists the backups of stacks. Nodes before 0.6.0 ignore `stack`, and list those of all. */
+  /** Lists the backups of one stack, or of all. */
   "backup-stacks": {
     level: 3,
     ...listing,
@@ -228,14 +204,14 @@ export const BACKUP_CALLS = callTable("volumes", {
   "real-paths": { level: 8, timeoutMs: 30_000, args: obj({ paths: list(str) }), answer: list(str) },
   /** Whether a project's file or folder differs from the cluster's copy, which has `digest`. */
   "project-edited": {
-    level: PROJECT_LEVEL,
+    level: 5,
     timeoutMs: 30_000,
     args: obj({ path: str, digest: str, hollow: maybe(list(str), []) }),
     answer: bool,
   },
   /** Writes a project's files. A `ProjectOrder` arrives in pieces; only the last answer counts. */
   "project-write": {
-    level: PROJECT_LEVEL,
+    level: 5,
     ...minutes(2),
     args: obj({ stack: str, offset: uint, text: str, isLast: bool }),
     answer: WrittenProject,
@@ -264,14 +240,14 @@ export const STATE_CALLS = callTable("volumes", {
    * key (`ownKey`), and the id of the `old` password's key if it has one.
    */
   "backup-password": {
-    level: REPOSITORIES_LEVEL,
+    level: 5,
     ...minutes(5),
     args: obj({ access, password: str, old: str }),
     answer: obj({ key: NodesKey, ownKey: str, oldKeys: list(str) }),
   },
   /** Removes the keys of old passwords. */
   "backup-keys-remove": {
-    level: REPOSITORIES_LEVEL,
+    level: 5,
     ...minutes(5),
     args: obj({ access, keys: texts }),
     answer: noAnswer,

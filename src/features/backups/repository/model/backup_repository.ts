@@ -43,12 +43,6 @@ export const accessOf = (
   env: Env,
 });
 
-/**
- * The level, of the kernel and of the feature `volumes`, from which a cluster remembers former
- * repositories. A level says how much of a feature a release understands.
- */
-export const REPOSITORIES_LEVEL = 5;
-
 const MIN_PASSWORD_CHARS = 12;
 
 /** @throws FleetError invalid */

@@ -13,6 +13,7 @@ import { checkRestorable, readSnapshot } from "../../checks/adapters/restorable.
 import type { RepositoryAccess } from "../../repository/model/backup_repository.ts";
 import type { ReplaceRequest } from "@/src/features/volumes/replace/model/replacement.ts";
 import { restorePaths } from "./restore_paths.ts";
+import { partUnderVolumeName } from "../../records/model/old_records.ts";
 
 function parseSourcePath(sourcePath: string): { snapshot: string; path: string } {
   const slash = sourcePath.indexOf("/", 1);
@@ -74,7 +75,7 @@ export async function snapshotSource(
 
 /**
  * Where a snapshot has the data of a volume or folder. Undefined if it has none. The `parts` of a
- * snapshot are the volumes and folders in it. `isFolder` only tests for an absolute path.
+ * snapshot are the volumes and folders in it.
  * @param isOnlyName whether the restore has no other volume or folder
  */
 function originIn(
@@ -83,10 +84,8 @@ function originIn(
   name: string,
   isOnlyName: boolean,
 ): Origin | undefined {
-  // A volume with `o=bind` is another name for a folder. If a person gave that name, 0.2.0 saved
-  // the folder under it. So a snapshot of one volume can serve the restore of one folder.
-  const isAlias = isOnlyName && isFolder(name) && parts.length === 1 && !isFolder(parts[0]!.name);
-  const part = isAlias ? parts[0] : parts.find((part) => part.name === name);
+  const part = parts.find((part) => part.name === name) ??
+    (isOnlyName ? partUnderVolumeName(parts, name) : undefined);
   const { path = "", parents } = part ?? {};
   // The path comes from the repository, and must not lead out of the restored files.
   if (!isFolder(path) || path !== cleanPath(path)) return undefined;

@@ -1,6 +1,5 @@
 /** Lists the nodes that can take restored data which has no node yet, best first. */
 import type { FleetError } from "@/src/base/errors.ts";
-import { isBelowFloor } from "@/src/model/cluster/floor.ts";
 import type { Node } from "@/src/model/nodes/node.ts";
 import { servicesMounting } from "@/src/model/relations.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
@@ -14,6 +13,7 @@ import { nextTaskOf } from "@/src/core/data/location/task_data.ts";
 import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
 import { projectData, projectOfSlots } from "@/src/core/data/location/project_data.ts";
 import { type Group, slotsOfGroup } from "./restore_groups.ts";
+import { hasOtherVersion } from "@/src/model/upgrade/gate.ts";
 
 /** For each group, the id of its node, or why no node can take it. */
 export type Choices = Map<Group, string | FleetError>;
@@ -56,7 +56,7 @@ const groupsOn = (choices: Choices, nodeId: string): Group[] =>
   [...choices.keys()].filter((group) => choices.get(group) === nodeId);
 
 /**
- * Prefers, in this order: upgraded nodes, nodes with the project's other data, nodes that get fewer
+ * Prefers, in this order: nodes of this version, nodes with the project's other data, nodes that get fewer
  * other replicas, nodes on which the restore displaces less old data, and nodes with few volumes.
  */
 function bestFirst(
@@ -76,7 +76,7 @@ function bestFirst(
   function costsOf(node: Node): number[] {
     // For each group that this node gets already, the list of its slots.
     const planned = groupsOn(choices, node.ID).map(slotsOfGroup);
-    const needsUpgrade = isBelowFloor(node);
+    const needsUpgrade = hasOtherVersion(node);
     const hasProjectData = nodesOfProject.includes(node.ID) ||
       planned.some((others) => project && projectOfSlots(view, others) === project);
     // "Siblings" are different replicas of one service.

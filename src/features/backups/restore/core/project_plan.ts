@@ -4,12 +4,10 @@
  */
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { originalFiles } from "@/src/core/stack/project_files/original_files.ts";
-import { knowsCall } from "@/src/model/calls/node_call.ts";
 import { stackService } from "@/src/model/stacks/compose_labels.ts";
 import { nodeName } from "@/src/model/nodes/node.ts";
 import { isInside, writtenSources } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
-import { BACKUP_CALLS } from "../../repository/model/backup_calls.ts";
 import type { ProjectItem, ProjectOrder } from "../../records/model/project_folder.ts";
 import type { StackState } from "../../records/model/stack_backup.ts";
 import { projectItems } from "./project_items.ts";
@@ -67,14 +65,12 @@ export function planProject(
     completes: rolesToComplete(project, isRecovery),
     inPlace: mayUseOldPaths,
   };
-  const isNodeUpgraded = knowsCall(view.get("node", NodeID), BACKUP_CALLS["project-write"]);
   const originals = Object.entries(file.services).map(([key, { volumes = [] }]) =>
     [stackService(stack, key), originalFiles(project, key, volumes)] as const
   );
   return {
     NodeID,
     node: nameOfNode(view, NodeID),
-    isNodeUpgraded,
     order,
     command,
     isVouched,

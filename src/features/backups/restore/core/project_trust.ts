@@ -1,15 +1,15 @@
 /**
  * Decides whether a restore may write a project's files back to their old paths. A client has named
  * those paths and contents, and the node writes them as root, so they must come from people who may
- * write to the hosts anyway. From 0.5.0 on, `Folder.Origin` records that trust.
+ * write to the hosts anyway. `Folder.Origin` records that trust.
  */
-import { managerBelow } from "@/src/model/levels.ts";
 import type { View } from "@/src/model/view.ts";
 import { isOfAdministrators } from "@/src/features/accounts/model/user.ts";
 import { storedVersion } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import type { Source, Version } from "@/src/features/stacks/records/model/stack.ts";
 import type { StackState } from "../../records/model/stack_backup.ts";
 import { isOnNoNode } from "../../records/model/project_folder.ts";
+import { isFromBackup } from "../../records/core/old_records.ts";
 
 /** Paths at which a new file changes what the machine, a user's shell or Git does. */
 const SYSTEM_SETTINGS: readonly RegExp[] = [
@@ -60,9 +60,6 @@ function hasOnlyDeployedFiles(version: Version, files: StackState["Files"]): boo
   );
 }
 
-/** The only mark of a restore that 0.3.0 and 0.4.0 have stored in a version. */
-const RESTORED = /^Version \d+, from backup /;
-
 /**
  * A version and all that it can stem from by edits and rollbacks. Undefined if the cluster has
  * forgotten one of them, or if one came from a backup, whose real author is unknown.
@@ -76,7 +73,7 @@ function versionsUpTo(view: View, { Stack, Number, Time }: Version): Version[] |
     if (!earlier) return undefined;
     versions.push(earlier);
   }
-  return versions.some(({ Output }) => RESTORED.test(Output)) ? undefined : versions;
+  return versions.some(isFromBackup) ? undefined : versions;
 }
 
 /**
@@ -91,8 +88,6 @@ export function restoredFolder(
 ): Source["Folder"] {
   if (!state.Version?.Folder) return undefined;
   const { Origin, ...folder } = state.Version.Folder;
-  // Managers before 0.5.0 cannot store `Origin`.
-  if (managerBelow(view, "stacks", 5)) return folder;
   // An empty `Node` says that the folder is on no node, but on a laptop or in Git.
   const node = isOnNoNode(state.Version) ? { Node: "" } : {};
   return { ...folder, Origin: { ...Origin, ...node, IsTrusted } };

@@ -39,8 +39,8 @@ const shareName = (a: Group, b: Group): boolean =>
   a.some((source) => b.some((other) => source.dataset.name === other.dataset.name));
 
 /**
- * Whether two sources are of one task or of one snapshot. Older versions made a snapshot of each
- * volume, and a task must not start until all of them are restored. A stack's snapshot has all data
+ * Whether two sources are of one task or of one snapshot. A task's volumes can have a snapshot
+ * each, and the task must not start until all of them are restored. A stack's snapshot has all data
  * of a node, so there only the names in `With` belong together.
  */
 function belongTogether(a: Source, b: Source): boolean {

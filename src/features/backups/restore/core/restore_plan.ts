@@ -3,7 +3,6 @@
  * node. A recovery plans its restores here too.
  */
 import { FleetError } from "@/src/base/errors.ts";
-import { isBelowFloor, upgradeRefusal } from "@/src/model/cluster/floor.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
@@ -26,6 +25,7 @@ import { shellWord } from "@/src/base/shell_words.ts";
 import { withoutOldPaths } from "./moved_project.ts";
 import { withoutBadBackups } from "./last_good.ts";
 import type { RestoreToUndo } from "../../records/model/former_state.ts";
+import { hasOtherVersion, upgradeRefusal } from "@/src/model/upgrade/gate.ts";
 
 export interface VolumeRestoreRequest {
   /** Without names, all data in the repository is restored. */
@@ -80,8 +80,7 @@ export function planRestores(
       problems.push(new FleetError("conflict", question));
     } else if (nodeId instanceof FleetError) {
       problems.push(nodeId);
-    } else if (isBelowFloor(view.get("node", nodeId))) {
-      // The node's version of fleet is too old.
+    } else if (hasOtherVersion(view.get("node", nodeId))) {
       problems.push(upgradeRefusal(view.get("node", nodeId)!, "restores"));
     } else {
       restores.push({

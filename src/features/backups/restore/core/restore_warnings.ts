@@ -85,7 +85,7 @@ function warnOfUnknownOwner(view: View, group: Group): string[] {
   return [`set-aside data does not say whose it was; it goes to ${ownerText(dataset)}`];
 }
 
-/** Several replicas use one dataset, and the snapshot is too old to say whose data it has. */
+/** Several replicas use one dataset, and the snapshot does not say whose data it has. */
 function warnOfSharedSnapshot(group: Group): string[] {
   const hasSeveralReplicas = ({ slots }: Dataset): boolean =>
     slots.some((slot) => kinship([slot], slots.slice(0, 1)) === "sibling");

@@ -1,6 +1,6 @@
 /**
  * Tells whose data a snapshot has, so that no replica gets another's snapshot by accident.
- * Snapshots of older versions of fleet name only their node, and not their slots.
+ * A snapshot without slots in its tags is known only by its node.
  */
 import { kinship } from "@/src/model/data/volume_backup.ts";
 import type { Snapshot } from "../../records/model/snapshot.ts";

@@ -7,14 +7,9 @@ import { FleetError } from "@/src/base/errors.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
 import { perform } from "@/src/core/control/perform.ts";
-import { guessedPast } from "@/src/core/orchestrator/guessed_past.ts";
-import { timeMs } from "@/src/model/meta.ts";
-import { hadEnded, type PastTask } from "@/src/model/tasks/past_task.ts";
 import type { Person } from "@/src/model/access/person.ts";
 import { plainVolumes } from "@/src/model/data/plain_volumes.ts";
-import { isStopped } from "@/src/model/services/stopped.ts";
 import { isDataName } from "@/src/model/data/task_data.ts";
-import { mayFinish } from "@/src/model/tasks/task_endings.ts";
 import type { View } from "@/src/model/view.ts";
 import { servicesOf, stackOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import { planStackRestore } from "./stack_restore_plan.ts";
@@ -30,6 +25,7 @@ import type { StackDataPlan } from "@/src/features/volumes/jobs/stack_data.model
 import { rehearsal } from "@/src/features/volumes/jobs/core/rehearsal.ts";
 import { dataParts, isProjectPart } from "../../records/model/project_parts.ts";
 import { deployersReachHosts } from "@/src/core/access/host_access.ts";
+import { convertRecord } from "../../records/core/old_records.ts";
 
 interface StackRestoreRequest {
   readonly name: string;
@@ -55,24 +51,15 @@ export function rehearseRestore(
   found: FoundFiles = NOTHING_FOUND,
 ): { args: ControlArgs<"stack.restore">; plan: StackDataPlan; record: StackRecord } {
   const moved = movesSince(view, asSaved.record);
-  const request = { ...asSaved, record: movedRecord(view, asSaved.record, moved) };
+  const converted = convertRecord(view, movedRecord(view, asSaved.record, moved), asSaved.backup);
+  const request = { ...asSaved, record: converted.record };
   const { name, backup, person } = request;
   const { record, warnings } = allowedParts(view, request);
   checkRecord(view, { ...request, record });
   const { after, specs } = rehearseServices(view, request);
-  // The "past" lists the tasks that had ended at the backup, and that must not run again. Older
-  // backups lack this list, so it is guessed.
-  const isPastGuessed = !record.State.Past;
-  const Past = record.State.Past ??
-    guessedPast(view, specs, timeMs(backup.Time), view.get("backup", name)?.Job?.Past);
-  const plan = planStackRestore(
-    view,
-    after,
-    { ...record, State: { ...record.State, Past } },
-    found,
-  );
-  const repeatWarnings = isPastGuessed ? warnOfRepeats(view, specs, Past) : [];
-  const Warnings = [...plan.Warnings, ...warnings, ...repeatWarnings];
+  const plan = planStackRestore(view, after, record, found);
+  const Warnings = [...plan.Warnings, ...warnings, ...converted.warnings];
+
   // For each service, the volumes that must have no driver options if the person is restricted.
   const plain = Object.fromEntries(specs.map(({ Name, Labels }) => [Name, plainVolumes(Labels)]));
   const args = {
@@ -84,7 +71,7 @@ export function rehearseRestore(
     unrestored: request.record.Parts.filter((saved) => !isAmong(plan.Parts, saved)).map((
       { Name },
     ) => Name),
-    ...(isPastGuessed && { guessedPast: Past }),
+    ...(converted.guessedPast && { guessedPast: converted.guessedPast }),
     ...(isRestricted(person) && { plain }),
   };
   // Rehearse the start of the job too, which throws if the cluster would refuse it.
@@ -170,23 +157,4 @@ function dropEarlierJob(view: View, tx: ControlContext["tx"], stack: string): vo
     }
   }
   tx.remove("backup", stack);
-}
-
-/** Warns of services that start again although they may have finished before the backup. */
-function warnOfRepeats(
-  view: View,
-  specs: readonly ServiceSpec[],
-  past: readonly PastTask[],
-): string[] {
-  const mayRunTwice = (spec: ServiceSpec): boolean => {
-    // Only a service that is not always restarted can finish, and a stopped one does not start.
-    if (!mayFinish(spec) || isStopped(spec)) return false;
-    const existsNow = view.byName("service", spec.Name!) !== undefined;
-    if (existsNow) return false;
-    const countsAsEnded = past.some((task) => task.Service === spec.Name && hadEnded(task));
-    return !countsAsEnded;
-  };
-  return specs.filter(mayRunTwice).map(({ Name }) =>
-    `this older backup does not say whether ${Name} had finished, so it starts: fleet volume restore brings back only the data`
-  );
 }

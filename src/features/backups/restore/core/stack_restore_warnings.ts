@@ -25,7 +25,7 @@ import {
   stackDatasets,
 } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
-import { blanksOfRecord, isOnlyOfStack, startsBlank } from "../../records/core/blanks.ts";
+import { isOnlyOfStack, startsBlank } from "../../records/core/blanks.ts";
 import { dataParts } from "../../records/model/project_parts.ts";
 
 /** @param parts the backup's data, with the nodes that will get it */
@@ -78,7 +78,7 @@ function warnOfAbandonedData(view: View, parts: readonly StackPart[]): string[] 
 
 /** A person has excluded this data from the stack's backups. */
 function excludedDataWarning(view: View, record: StackRecord, name: string): string {
-  const hasBlank = blanksOfRecord(view, record).some(({ Name }) => Name === name);
+  const hasBlank = record.Blanks?.some(({ Name }) => Name === name);
   if (hasBlank && startsBlank(view, record.Stack, name)) {
     return `${dataTitle(name)} was left out of the backup, and starts empty where it is lost`;
   }

@@ -3,7 +3,6 @@
  * leader then carries it out.
  */
 import { FleetError } from "@/src/base/errors.ts";
-import type { View } from "@/src/model/view.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
 import type { RestorePart } from "../../records/model/snapshot.ts";
 import type { VolumeJob } from "@/src/model/data/volume_backup.ts";
@@ -14,7 +13,6 @@ import {
   checkNobodyElse,
   checkNoFailover,
 } from "../../jobs/core/job_checks.ts";
-import { planRestores } from "./restore_plan.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";
 import { findCluster } from "@/src/core/control/lookup.ts";
 import { noRepository } from "../../repository/core/repository_access.ts";
@@ -30,12 +28,12 @@ import { otherVersionRefusal } from "./former_states.ts";
 export function startRestore(context: ControlContext, request: JobRequest, job: NewJob): void {
   const { tx } = context;
   checkName(request.name);
-  const { NodeID, Parts } = restorePlan(tx, request);
+  const { nodeId: NodeID = "", parts: Parts = [] } = request;
+  const names = checkedNames(Parts, request.name);
   const isAside = Parts.every(({ Snapshot }) => Snapshot === undefined);
   if (!isAside && !findCluster(tx).BackupRepository) throw noRepository();
   const needsRestic = !isAside;
   const node = workingNode(tx, NodeID, needsRestic);
-  const names = checkedNames(Parts, request.name);
   const volumes = names.map((name) => volumeToFill(context, name));
   const followsStuckRestore = volumes.some((volume) => replacesStuckRestore(volume, Parts));
   for (const [i, { Name: name, Snapshot, Time, Slots }] of Parts.entries()) {
@@ -59,17 +57,6 @@ export function startRestore(context: ControlContext, request: JobRequest, job: 
     };
     tx.update("volume", { ...idle, Job });
   }
-}
-
-/** Returns the restore's node and parts. A manager of an older version only names a snapshot. */
-function restorePlan(view: View, { name, nodeId, parts, snapshot: id }: JobRequest) {
-  if (parts && nodeId !== undefined) return { NodeID: nodeId, Parts: parts };
-  if (!findCluster(view).BackupRepository) throw noRepository();
-  const snapshot = { ID: checkedSnapshot(id), Volume: name, Time: "" };
-  const request = { names: [name], snapshot, ...(nodeId === undefined ? {} : { nodeId }) };
-  const { restores: [restore], problems } = planRestores(view, [snapshot], request);
-  if (restore) return restore;
-  throw problems[0];
 }
 
 /** Returns the names of the parts. @throws FleetError invalid */

@@ -1,5 +1,4 @@
 /** Starts the restore of a whole stack: checks the request, stores the job and reserves its volumes. */
-import { checkFloor } from "@/src/model/cluster/floor.ts";
 import type { StackJob } from "../../records/model/stack_backup.ts";
 import type { Asker, ControlContext } from "@/src/core/control/context.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
@@ -28,7 +27,6 @@ export function startStackRestore(
   const { tx, nowMs } = context;
   const { name, backup: Backup, aside: Aside, parts: Parts, plain, overwrite, guessedPast } =
     request;
-  checkFloor(tx, "restores");
   const previous = tx.get("backup", name)?.Job;
   if (previous?.Problem !== undefined) dropStuckRestore(context, name, previous);
   // This throws if the previous job still runs. So from here on, `previous` is a stuck restore.

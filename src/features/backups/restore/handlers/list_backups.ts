@@ -1,15 +1,10 @@
 /** Lists the backups of stacks, from which a restore, a download or a recovery chooses. */
 import type { Backend } from "@/src/api/backend.ts";
-import { checkFloor } from "@/src/model/cluster/floor.ts";
-import type { View } from "@/src/model/view.ts";
 import { BACKUP_CALLS } from "../../repository/model/backup_calls.ts";
 import { askAnyNode, withChecks } from "../../repository/handlers/read_repository.ts";
 import type { Person } from "@/src/model/access/person.ts";
 import type { StackBackup } from "../../records/model/stack_backup.ts";
 import { isRestricted } from "../core/stack_rehearsal.ts";
-
-export const checkManagersKnowStackData = (view: View): void =>
-  checkFloor(view, "the data of whole stacks");
 
 /**
  * Lists the repository's backups of one stack, or of all stacks without `stack`. They come newest
@@ -20,7 +15,6 @@ export async function stackBackups(
   signal: AbortSignal,
   stack?: string,
 ): Promise<StackBackup[]> {
-  await own.read(checkManagersKnowStackData, signal);
   const answer = await askAnyNode(own, BACKUP_CALLS["backup-stacks"], { stack }, signal);
   return (await withChecks(own, answer))
     .toSorted((a, b) => Number(a.Foreign ?? false) - Number(b.Foreign ?? false));

@@ -3,7 +3,6 @@
  * replacement, and then removed before those of the backup are created. So no task meets data of
  * another version, and no update can roll back to one.
  */
-import { isBelowFloor } from "@/src/model/cluster/floor.ts";
 import { clusterImage } from "@/src/model/images/cluster_image.ts";
 import { withoutDigest } from "@/src/model/images/image_digest.ts";
 import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
@@ -22,6 +21,8 @@ import type { JobRun } from "../../jobs/job_run.leader.ts";
 import { restoreImage } from "./restore_images.ts";
 import { restoreParts } from "./restore_data.ts";
 import { startServices } from "./start_services.ts";
+import { hasOtherVersion } from "@/src/model/upgrade/gate.ts";
+import { recordOfJob } from "../../records/core/old_records.ts";
 
 /** @throws FleetError if the restore failed before it has changed anything */
 export function restoreStack(run: JobRun, name: string, job: StackJob): Promise<void> {
@@ -56,7 +57,7 @@ async function recordToRestore(run: JobRun, name: string, job: StackJob): Promis
   const saved = job.Aside === undefined
     ? await readRecord(run, job)
     : formerRecord(run, name, job.Aside);
-  return movedRecord(run.store, saved, job.Moved);
+  return recordOfJob(run.store, movedRecord(run.store, saved, job.Moved), job);
 }
 
 /** The node that reads the backup's record and images, if possible one that gets data. */
@@ -122,7 +123,7 @@ async function pullImage(run: JobRun, spec: ServiceSpec): Promise<void> {
   // checked that this one exists.
   if (clusterImage(image)) return;
   const call = UPDATE_CALLS["update-image"];
-  const upgraded = nodes.filter(({ nodeId }) => !isBelowFloor(run.store.get("node", nodeId)));
+  const upgraded = nodes.filter(({ nodeId }) => !hasOtherVersion(run.store.get("node", nodeId)));
   try {
     await onAllNodes(
       run,

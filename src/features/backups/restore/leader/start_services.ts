@@ -3,8 +3,6 @@
  * that the backup has saved: the project's files, the networks, secrets and configs, and then the
  * services.
  */
-import { managerBelowFloor } from "@/src/model/cluster/floor.ts";
-import { guessedPast } from "@/src/core/orchestrator/guessed_past.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import { withPlainVolumes } from "@/src/model/data/plain_volumes.ts";
 import { versionInUse } from "@/src/features/stacks/versions/model/stack_lookups.ts";
@@ -20,7 +18,6 @@ import type { Blank } from "@/src/model/data/blank_data.ts";
 import { isReady } from "@/src/core/data/location/reach.ts";
 import { fetchReport } from "@/src/features/volumes/inventory/leader/fetch_report.ts";
 import { noteFailure } from "@/src/features/volumes/jobs/volume_work.leader.ts";
-import { blanksOfRecord } from "../../records/core/blanks.ts";
 import { isProjectPart } from "../../records/model/project_parts.ts";
 import { withRestoredOriginals } from "../core/project_parts.ts";
 import { namesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
@@ -34,7 +31,7 @@ export async function startServices(
 ): Promise<void> {
   const { store, perform } = run;
   const state = record.State;
-  const blanks = blanksOfRecord(store, record);
+  const blanks = record.Blanks ?? [];
   await refreshRecords(run, blanks);
   const project = await writeProject(run, name, job, state);
   // `fileWrites` are the changes that bring back the stack's networks, secrets and configs.
@@ -45,17 +42,13 @@ export async function startServices(
   );
   const version = versionToAdd(run, name, job, state, project);
   const result = resultOf(run, job, project);
-  // The "past" lists the tasks that had ended at the backup, and that must not run again. Older
-  // backups lack this list. The route has then stored a guess in the job, or else the guess is made
-  // here, from the tasks that had ended when this restore stopped the services (`job.Past`).
-  const past = state.Past ?? job.GuessedPast ?? guessedPast(store, specs, 0, job.Past);
   // For each service, the project's files that it mounts, and which of them have just come back.
   const written = withRestoredOriginals(state, job.Parts, project.written ?? {});
   // The "revival" is all that the leader needs to create the services again. Its `data` names the
   // volume or folder behind each mount whose source the compose file does not spell out.
   const revival = {
     specs,
-    past,
+    past: state.Past ?? [],
     written,
     keptSecrets: state.Files.filter((file) => isReplaced(store, file)).map(({ Name }) => Name),
     data: state.Data,
@@ -129,13 +122,12 @@ function versionToAdd(
   };
 }
 
-function resultOf({ store, clock }: JobRun, job: StackJob, { note }: ReturnedProject) {
+function resultOf({ clock }: JobRun, job: StackJob, { note }: ReturnedProject) {
   return {
     Bytes: job.Bytes ?? 0,
     ...(job.Note && { Note: job.Note }),
     ...(job.Unrestored && { Unrestored: job.Unrestored }),
-    // Older managers do not know this field.
-    ...(note && !managerBelowFloor(store) && { ProjectNote: storedSentence(note) }),
+    ...(note && { ProjectNote: storedSentence(note) }),
     PauseMs: Math.max(0, clock.now() - timeMs(job.StoppedAt)),
   };
 }

@@ -131,7 +131,7 @@ export class BackupOnNode {
   async runRestic(run: ResticRun, signal: AbortSignal): Promise<Outcome> {
     const { source, tags, parent, gate, ...callbacks } = run;
     const { name, stack, node } = this.backup;
-    // Older versions read a snapshot's host as a volume's name, so a stack's host must not be one.
+    // The host of a volume's snapshot is its name. With the `@`, no volume has a stack's host.
     const host = stack === undefined ? name : `${stack}@${taggedNode(node)}`;
     const { parents } = this.node;
     const tag = mountingTag(host, source.folders);

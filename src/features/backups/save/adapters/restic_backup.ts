@@ -45,7 +45,7 @@ export function sourceOf(
 ): Source {
   const skipped = repositoryFiles.filter((path) => folders.some((folder) => below(folder, path)));
   if (folders.length > 1 || isOfStack) return { folders, skipped, top: "" };
-  // A single folder is saved under its base name, which older versions of fleet can restore too.
+  // A single folder is saved under its base name, because no tag has its path.
   const parent = dirname(folders[0]!);
   return { folders, skipped, top: parent === "/" ? "" : parent };
 }

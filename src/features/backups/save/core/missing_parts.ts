@@ -4,12 +4,10 @@ import { printableSentence } from "@/src/base/printable.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { liesIn } from "@/src/core/data/location/real_paths.ts";
 import { serviceOfSlot } from "@/src/core/data/location/task_data.ts";
-import { managerBelow } from "@/src/model/levels.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
 import type { MissingPart } from "@/src/model/data/volume_backup.ts";
 import { isReady } from "@/src/core/data/location/reach.ts";
-import { PARTIAL_LEVEL } from "../../records/model/missing_parts.ts";
 import {
   datasetAt,
   ownPlaces,
@@ -30,12 +28,6 @@ export interface SortedParts<Part> {
   readonly sound: readonly Part[];
   readonly missing: readonly MissingPart[];
 }
-
-/**
- * Whether all managers are new enough. An older one would take a partial backup for a whole one.
- */
-export const allowsPartialBackups = (view: View): boolean =>
-  !managerBelow(view, "volumes", PARTIAL_LEVEL);
 
 /** The entry for a part in a backup's result, with the reason why it was not saved. */
 export function missingPart(

@@ -12,7 +12,6 @@ import { backupNode, hasOwnHistories, nodesInUse } from "../../records/core/back
 import { savedTogether } from "@/src/core/data/failover/companions.ts";
 import { slotsOn } from "@/src/features/volumes/inventory/core/data_owners.ts";
 import { refusedParts, type SortedParts, sortParts } from "./missing_parts.ts";
-import { reasonField } from "../../records/core/job_reasons.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";
 import { findCluster } from "@/src/core/control/lookup.ts";
 import { noRepository } from "../../repository/core/repository_access.ts";
@@ -83,7 +82,7 @@ function recordFailedStart(
     ID: start.job.ID,
     NodeID: start.nodeId ?? "",
     At: start.job.StartedAt,
-    ...reasonField(tx, factsOf(error)?.isOtherData ? "other-data" : undefined),
+    ...(factsOf(error)?.isOtherData && { Reason: "other-data" as const }),
     Problem: messageOf(error),
   };
   tx.update("volume", withBackupResult(tx, withRestartedPlan(tx, volume, start), failure));

@@ -5,14 +5,11 @@
 import { FleetError, messageOf } from "@/src/base/errors.ts";
 import type { Asker, ControlContext } from "@/src/core/control/context.ts";
 import { findCluster } from "@/src/core/control/lookup.ts";
-import { checkManagersKnow } from "@/src/core/control/manager_versions.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
 import { timeText } from "@/src/model/meta.ts";
-import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
-import type { Volume } from "@/src/model/data/volume.ts";
-import { STACK_LEVEL, type StackJob } from "../../records/model/stack_backup.ts";
+import type { StackJob } from "../../records/model/stack_backup.ts";
 import { backupCover } from "../../schedules/core/covered_data.ts";
 import {
   absentGlobalParts,
@@ -36,7 +33,6 @@ import { checkStackFree, jobInTheWay } from "@/src/core/control/jobs.ts";
 import { isReady } from "@/src/core/data/location/reach.ts";
 import { putStackBackups, storeStackJob } from "../../records/core/stack_records.ts";
 import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
-import { keepsLastGood } from "@/src/features/volumes/inventory/core/saved_data.ts";
 import { checkPresent, workingNode } from "@/src/features/volumes/jobs/core/job_checks.ts";
 import { dataParts, isProjectPart } from "../../records/model/project_parts.ts";
 
@@ -50,9 +46,6 @@ export function startStackBackup(
   asker?: Asker,
 ): { id: string } {
   const { tx, nowMs } = context;
-  // This only checks that all managers know the table `backup`. If an old version is refused for
-  // any other reason, a scheduled backup records that failure in the table.
-  checkManagersKnow(tx, "volumes", "backups of stacks", STACK_LEVEL);
   checkStackExists(tx, name);
   const ID = context.newId();
   const StartedAt = timeText(nowMs);
@@ -99,7 +92,7 @@ function checkBackupCanStart(
   if (soundParts.length === 0) {
     // `backupCover` lists all parts that the backup should save. The first unsound one throws.
     const { parts, uncovered } = backupCover(tx, stack);
-    for (const part of parts) checkSound(tx, stack, part, isScheduled);
+    for (const part of parts) checkSound(tx, part, isScheduled);
     const [unsavable] = uncoveredParts(stack, uncovered);
     if (unsavable) throw new FleetError("invalid", unsavable.Problem);
     throw new FleetError("not-found", `the stack ${stack} has no data to back up on any node`);
@@ -122,38 +115,21 @@ export function sortStackParts(
   isScheduled: boolean,
 ): SortedParts<StackPart> {
   const { parts, uncovered } = backupCover(view, stack);
-  const refused = refusedParts(view, parts, (part) => checkSound(view, stack, part, isScheduled));
+  const refused = refusedParts(view, parts, (part) => checkSound(view, part, isScheduled));
   const { sound, missing } = sortParts(view, parts, refused);
   const absent = absentGlobalParts(view, stack, namesOf(parts));
   return { sound, missing: [...missing, ...absent, ...uncoveredParts(stack, uncovered)] };
 }
 
 /** @throws FleetError conflict, unavailable */
-function checkSound(view: View, stack: string, part: StackPart, isScheduled: boolean): void {
+function checkSound(view: View, part: StackPart, isScheduled: boolean): void {
   const { Name, NodeID } = part;
   if (!isReady(view, NodeID)) throw new FleetError("unavailable", notReadyText(view, part));
   if (!isProjectPart(part)) {
     const volume = view.get("volume", Name)!;
     checkPresent(view, volume, NodeID);
     if (isScheduled) checkSameData(view, volume, NodeID);
-    if (isScheduled && !keepsLastGood(view)) checkNoNewStart(view, stack, volume);
   }
   // This throws if the node cannot run a backup.
   workingNode(view, NodeID);
-}
-
-/**
- * Refuses a volume that had files at the last backup, and has begun empty since. Older nodes do not
- * keep the last backup of the old data, so backups of the new data would push it out of the
- * repository.
- */
-function checkNoNewStart(view: View, stack: string, { ID, BackupOf }: Volume): void {
-  // A record without `BackupOf` knows of no backup, although the stack's last one had its files.
-  if (BackupOf !== undefined || !view.get("backup", stack)?.Filled?.includes(ID)) return;
-  throw new FleetError(
-    "conflict",
-    `${
-      dataTitle(ID)
-    } began empty after the last backup: fleet stack restore ${stack} restores that backup, fleet stack backup ${stack} continues with the present data`,
-  );
 }

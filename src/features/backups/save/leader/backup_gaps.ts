@@ -2,12 +2,10 @@
 import { callNode } from "@/src/model/calls/call_node.ts";
 import type { Uncovered } from "@/src/model/data/uncovered.ts";
 import type { BackupGaps } from "@/src/model/data/volume_backup.ts";
-import { managerBelow } from "@/src/model/levels.ts";
 import { BACKUP_CALLS, type BackupSubject } from "../../repository/model/backup_calls.ts";
 import { unusual } from "../../records/model/losses.ts";
 import { noteFailure, type VolumeWork } from "@/src/features/volumes/jobs/volume_work.leader.ts";
 import type { DataLoss } from "@/src/model/data/data_loss.ts";
-import { LOSS_LEVEL } from "@/src/features/volumes/inventory/levels.model.ts";
 
 /** A result must fit in one entry of the Raft log. */
 const MAX_LOSSES = 100;
@@ -28,8 +26,6 @@ export async function gapsOf(
   signal: AbortSignal,
 ): Promise<BackupGaps> {
   const { store } = work.options;
-  // A manager that is too old could not read these fields.
-  if (managerBelow(store, "volumes", LOSS_LEVEL)) return {};
   const gaps = backup.uncovered.length > 0 ? { Uncovered: backup.uncovered } : {};
   if (!store.get("node", backup.nodeId)) return gaps;
   const lost = await findLosses(work, backup, signal);
@@ -66,6 +62,5 @@ function listBackups(
   if (stack !== undefined) {
     return callNode(options, nodeId, BACKUP_CALLS["backup-stacks"], { access, stack }, { signal });
   }
-  const args = { access, name, sets: true };
-  return callNode(options, nodeId, BACKUP_CALLS["backup-list"], args, { signal });
+  return callNode(options, nodeId, BACKUP_CALLS["backup-list"], { access, name }, { signal });
 }

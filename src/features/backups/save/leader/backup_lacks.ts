@@ -4,7 +4,6 @@
  * lists these "lacks", so that a person can save them by other means.
  */
 import { liesIn } from "@/src/core/data/location/real_paths.ts";
-import { managerBelowFloor } from "@/src/model/cluster/floor.ts";
 import { cleanPath, isDataName, isFolder, writtenSources } from "@/src/model/data/task_data.ts";
 import type { Lack } from "../../records/model/project_folder.ts";
 import type { StackState } from "../../records/model/stack_backup.ts";
@@ -29,8 +28,6 @@ interface FinishedBackup {
 }
 
 export async function lacksOf(run: JobRun, backup: FinishedBackup): Promise<Lack[]> {
-  // A manager that is too old could not read the list.
-  if (managerBelowFloor(run.store)) return [];
   const { stack, state, parts, images } = backup;
   const isUnsaved = (path: string): boolean =>
     !parts.some((part) => liesIn(run.store, path, part.Name, part.NodeID));

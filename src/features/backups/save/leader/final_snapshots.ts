@@ -27,7 +27,7 @@ export async function takeFinalSnapshots(
   const checkUnchanged = backup.watchForChanges?.();
   const At = timeText(run.clock.now());
   // Several nodes wait for each other under this id. A single node gets none, because it has no
-  // other node to wait for, and its version may not know such ids.
+  // other node to wait for.
   const moment = nodes.length > 1 ? `${run.stack}-${At}` : undefined;
   const answers = await atOneMoment(run, moment, nodes, (node, link, onProgress) => {
     const isAloneAndStopped = !moment && node.stopped.length === node.names.length;

@@ -3,7 +3,7 @@
  * containers' closing commands, remove old snapshots, and describe the result.
  */
 import { clusterOf } from "@/src/model/view.ts";
-import { knowsDisks, onRepositoryDisk } from "../../repository/same_disk.calls.ts";
+import { onRepositoryDisk } from "../../repository/same_disk.calls.ts";
 import { gapsOf } from "./backup_gaps.ts";
 import type { JobRun } from "../../jobs/job_run.leader.ts";
 import { unreadParts } from "./unsound_parts.ts";
@@ -44,10 +44,8 @@ export async function saveParts(run: JobRun, requested: PartsBackup, tidy: Tidy)
   // The gaps are the data that the backup has not tried to save, or that is gone since an earlier
   // backup.
   const gaps = await gapsOf(run.work, finished, run.signal);
-  // Data on the repository's own disk would be lost with its backup, so the result names it. Older
-  // nodes cannot tell.
-  const nodesToAsk = nodes.filter((node) => knowsDisks(run.store, node.nodeId));
-  const sameDisk = await onRepositoryDisk(run, request.access.url, nodesToAsk, run.signal);
+  // Data on the repository's own disk would be lost with its backup, so the result names it.
+  const sameDisk = await onRepositoryDisk(run, request.access.url, nodes, run.signal);
   run.signal.throwIfAborted();
   const note = notes.concat(tidyProblem ?? []).join("; ");
   const result = {

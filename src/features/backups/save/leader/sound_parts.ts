@@ -1,7 +1,7 @@
 /** Lets a backup go on without its unsound parts, and decides whose tasks it may still stop. */
 import type { MissingPart } from "@/src/model/data/volume_backup.ts";
 import { hasToStop } from "../core/service_labels.ts";
-import { allowsPartialBackups, sharesTask, sortParts } from "../core/missing_parts.ts";
+import { sharesTask, sortParts } from "../core/missing_parts.ts";
 import { namesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import type { JobRun } from "../../jobs/job_run.leader.ts";
 import { unsoundParts } from "./unsound_parts.ts";
@@ -18,7 +18,7 @@ export async function withoutUnsoundParts(
   backup: PartsBackup,
   knownUnsound: readonly MissingPart[] = [],
 ): Promise<PartsBackup> {
-  const mayBePartial = backup.parts.length > 1 && allowsPartialBackups(run.store);
+  const mayBePartial = backup.parts.length > 1;
   const unsound = mayBePartial ? [...knownUnsound, ...await unsoundParts(run, backup.parts)] : [];
   const sorted = sortParts(run.store, backup.parts, unsound);
   if (sorted.sound.length === 0) return backup;

@@ -2,7 +2,6 @@
 import { factsOf, messageOf } from "@/src/base/errors.ts";
 import { decodeFromNode } from "@/src/model/calls/from_agent.ts";
 import { list } from "@/src/model/json.ts";
-import { knowsCall } from "@/src/model/calls/node_call.ts";
 import { MissingPart } from "@/src/model/data/volume_backup.ts";
 import { isPart, missingPart, notReadyText } from "../core/missing_parts.ts";
 import { namesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
@@ -41,8 +40,6 @@ async function unsoundOn(
     return parts.map((part) => missingPart(store, part, notReadyText(store, part)));
   }
   const call = BACKUP_CALLS["backup-examine"];
-  // An older node cannot examine its parts, so they count as sound.
-  if (!knowsCall(store.get("node", nodeId), call)) return [];
   try {
     const flaws = await callWithRetries(link, nodeId, call, { names: namesOf(parts) });
     return parts.flatMap((part) => {

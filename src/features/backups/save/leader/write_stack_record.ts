@@ -5,15 +5,13 @@
 import { FleetError } from "@/src/base/errors.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
-import { nodeLevel } from "@/src/model/levels.ts";
 import { clusterOf, type View } from "@/src/model/view.ts";
 import type { MissingPart } from "@/src/model/data/volume_backup.ts";
 import { imageId, shortResticId } from "../../repository/model/restic_ids.ts";
-import { nodesForBackups, repositoryAccess } from "../../repository/core/repository_access.ts";
+import { repositoryAccess } from "../../repository/core/repository_access.ts";
 import { namesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import { BACKUP_CALLS } from "../../repository/model/backup_calls.ts";
 import { retrying } from "@/src/features/volumes/jobs/job_link.calls.ts";
-import { PARTIAL_LEVEL } from "../../records/model/missing_parts.ts";
 import {
   MAX_RECORD_CHARS,
   PIECE_CHARS,
@@ -45,7 +43,7 @@ export async function writeStackRecord(
   saved: SavedStack,
 ): Promise<string> {
   const { store } = run.work.options;
-  const nodeId = recordingNode(store, saved);
+  const nodeId = saved.parts[0]!.NodeID;
   const missing = namesOf(saved.missing);
   const access = repositoryAccess(store);
   const node = nameOfNode(store, nodeId);
@@ -68,21 +66,6 @@ export async function writeStackRecord(
     }
     return shortResticId(answer);
   });
-}
-
-/**
- * The node that writes the record. A backup with missing parts needs an upgraded node, because an
- * older node would record it as a whole backup.
- */
-function recordingNode(view: View, { parts, missing }: SavedStack): string {
-  if (missing.length === 0) return parts[0]!.NodeID;
-  const candidates = [
-    ...parts.flatMap((part) => view.get("node", part.NodeID) ?? []),
-    ...nodesForBackups(view),
-  ];
-  const upgraded = candidates.find((node) => nodeLevel(node, "volumes") >= PARTIAL_LEVEL);
-  if (upgraded) return upgraded.ID;
-  throw new FleetError("unavailable", missing[0]!.Problem);
 }
 
 function recordOf(view: View, stack: string, job: StackJob, saved: SavedStack): StackRecord {

@@ -22,6 +22,11 @@ const REPOSITORY = { url: "/backup", password: "a long password", env: {} };
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
 
+function restoreOf(name: string, Snapshot = "12345678") {
+  const parts = [{ Name: name, Snapshot, Time: "", Slots: ["db.1"] }];
+  return { name, kind: "restore", nodeId: "node2", parts } as const;
+}
+
 /** Two nodes; a task of the service `db` uses the volume `db_data` on node1. */
 function world() {
   const context = controlContext();
@@ -118,8 +123,7 @@ Deno.test("a restore sets aside the copy on its node, and keeps other copies apa
   });
   tx.create("node", { ...tx.get("node", "node2")!, ID: "node3", Description: {} });
   tx.update("volume", { ...volume(), Copies: [copy("node2"), copy("node3")] });
-  const wish = { name: "db_data", kind: "restore", nodeId: "node2", snapshot: "12345678" } as const;
-  const { id } = startJob(context, wish);
+  const { id } = startJob(context, restoreOf("db_data"));
   endJob(context, { name: "db_data", id, result: {} });
   assert.deepEqual(volume().Copies, [{ ...copy("node3"), From: "node3" }]);
 });
@@ -231,21 +235,15 @@ Deno.test("scheduled backups follow data that was moved", () => {
 
 Deno.test("after a restore, the service's tasks use the restored data", () => {
   const { context, volume } = world();
-  const begin = (name: string, nodeId?: string) =>
-    startJob(context, {
-      name,
-      kind: "restore",
-      snapshot: "12345678",
-      ...(nodeId === undefined ? {} : { nodeId }),
-    });
-  const { id } = begin("db_data", "node2");
+  const begin = (name: string) => startJob(context, restoreOf(name));
+  const { id } = begin("db_data");
   assert.throws(() => begin("db_data"), /a restore of db_data runs already/);
   assert.ok(progressJob(context, { name: "db_data", id, job: { Phase: "stop" } }));
   endJob(context, { name: "db_data", id, result: {} });
   const [old, restored] = volume().Places;
   assert.deepEqual([old!.NodeID, restored!.NodeID], ["node1", "node2"]);
   assert.deepEqual(restored!.Users?.map(({ Slot }) => Slot), ["db.1"]);
-  // No task uses the volume and no node is known to hold it, so any node takes it.
+  // The restore makes the record of a volume that no node is known to hold.
   begin("new_data");
 });
 
@@ -257,7 +255,7 @@ Deno.test("invalid input is refused with the fix", () => {
   assert.throws(plan({ Schedule: "0 3 * * *", Zone: "Berlin" }), /time zone "Berlin" is unknown/);
   assert.throws(plan({ Keep: { Daily: 1_000_000 } }), /at most/);
   assert.throws(
-    () => startJob(context, { name, kind: "restore", snapshot: "latest" }),
+    () => startJob(context, restoreOf(name, "latest")),
     /not a snapshot/,
   );
   assert.throws(

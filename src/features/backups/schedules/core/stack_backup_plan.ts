@@ -5,7 +5,6 @@
 import { FleetError } from "@/src/base/errors.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
-import { checkFloor } from "@/src/model/cluster/floor.ts";
 import { timeText } from "@/src/model/meta.ts";
 import type { View } from "@/src/model/view.ts";
 import { ALL_STACKS, NEVER, type StackBackups } from "../../records/model/stack_backup.ts";
@@ -26,7 +25,6 @@ type PlanRequest = ControlArgs<"stack.plan-backups">;
 export function planStackBackups(context: ControlContext, request: PlanRequest): null {
   const { tx } = context;
   const { name, plan } = request;
-  checkFloor(tx, "schedules of backups");
   if (name !== ALL_STACKS) checkStackExists(tx, name);
   const excluded = excludedNames(tx, request);
   putStackBackups(tx, name, {

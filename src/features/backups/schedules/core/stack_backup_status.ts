@@ -50,7 +50,7 @@ export function stackStatus(view: View, stack: string, nowMs: number): StackData
   const Plan = planOf(view, stack);
   const Problem = stackTrouble(view, stack, nowMs);
   const move = [...view.all("volume")].find(({ Move }) => Move?.Stack === stack)?.Move;
-  // The released field `Home` names the node on which a Compose project runs now.
+  // `Home` names the node on which a Compose project runs now.
   const node = nodeOfProject(view, stack);
   const { parts, uncovered } = backupCover(view, stack);
   const files = namesOf(parts.filter(isProjectPart));

@@ -1,5 +1,4 @@
 /** The problems and metrics of the backups of single volumes, for `fleet doctor` and the dashboard. */
-import { nodeName } from "@/src/model/nodes/node.ts";
 import {
   backupTrouble,
   failedBackup,
@@ -7,9 +6,7 @@ import {
   oldRepositoryWarning,
 } from "@/src/core/data/jobs/backup_state.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
-import { reasonOf } from "../../records/core/job_reasons.ts";
 import { nodesOf } from "@/src/core/problems/absent_nodes.ts";
-import { managerBelow } from "@/src/model/levels.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import { clusterOf, type View } from "@/src/model/view.ts";
 import type { Figure } from "@/src/model/metrics/figure.ts";
@@ -20,15 +17,11 @@ import { warningAbout } from "@/src/features/volumes/core/problems.ts";
 /** Limit for the number of volumes with their own time series. */
 const MAX_SERIES = 2_000;
 
-export function volumeProblems(view: View, nowMs: number): Check[] {
-  return [...backupChecks(view, nowMs), ...stateNotice(view)];
-}
-
 /**
  * The problems of backups, or a line that all is well. That line is left out if the repository may
  * be damaged, or if a volume's last backup went to an earlier repository.
  */
-function backupChecks(view: View, nowMs: number): Check[] {
+export function volumeProblems(view: View, nowMs: number): Check[] {
   const saved = backedUp(view);
   const found = saved.flatMap((volume) => backupProblem(view, volume, nowMs) ?? []);
   if (found.length > 0 || saved.length === 0) return found;
@@ -37,29 +30,17 @@ function backupChecks(view: View, nowMs: number): Check[] {
   return isInDoubt ? [] : [fine("cluster", `backups of volumes are up to date (${saved.length})`)];
 }
 
-function* stateNotice(view: View): Iterable<Check> {
-  // The cluster's state goes to the repository only if all managers have level 3 of the kernel.
-  const oldManager = clusterOf(view)?.BackupRepository && managerBelow(view, "kernel", 3);
-  if (oldManager) {
-    const Sentence = `the backup repository does not get the cluster's state, because manager ${
-      nodeName(oldManager)
-    } has an older version`;
-    const WayOut = "fleet upgrade --all";
-    yield { Kind: "volume-backup", Severity: "notice", Subject: "cluster", Sentence, WayOut };
-  }
-}
-
 /**
  * Warns if the last check could not read the volume's backup. Only a good check ends this problem,
  * because newer snapshots can share the damaged data.
  */
 function checkProblem(view: View, { ID, LastCheck }: Volume): Problem | undefined {
-  if (reasonOf(LastCheck) !== "unread" || !clusterOf(view)?.BackupRepository) return;
+  if (LastCheck?.Reason !== "unread" || !clusterOf(view)?.BackupRepository) return;
   return {
     ...warningAbout(ID, "check"),
     Kind: "volume-backup",
     Title: "A backup cannot be read",
-    Sentence: `the last check failed: ${LastCheck!.Problem}`,
+    Sentence: `the last check failed: ${LastCheck.Problem}`,
   };
 }
 
@@ -72,7 +53,7 @@ function backupProblem(view: View, volume: Volume, nowMs: number): Problem | und
   if (Sentence === undefined) return undefined;
   // If the backup was refused because the volume may have other data now, the advice is to list the
   // snapshots. A backup by hand would make data that began empty the newest snapshot.
-  const isOtherData = reasonOf(failedBackup(volume)) === "other-data";
+  const isOtherData = failedBackup(volume)?.Reason === "other-data";
   // `snapshots-stay` means that the backup has succeeded, and the removal of old ones has failed.
   const onlyKeepsOldSnapshots = !trouble && volume.LastBackup?.Reason === "snapshots-stay";
   return {

@@ -27,8 +27,9 @@ const withBackup = (more: object) =>
   });
 
 Deno.test("a backup that a check could not read is a problem, even after a newer backup", () => {
-  const after = (Problem?: string) => withBackup({ LastCheck: { At: ago(600), Problem } });
-  assert.deepEqual(after("snapshot 1a cannot be read: damaged").said, [
+  const after = (Problem?: string, Reason?: string) =>
+    withBackup({ LastCheck: { At: ago(600), Problem, Reason } });
+  assert.deepEqual(after("snapshot 1a cannot be read: damaged", "unread").said, [
     "warning volume-backup: the last check failed: snapshot 1a cannot be read: damaged",
   ]);
   assert.deepEqual([after().said, after("it was cancelled").said], [[], []]);
@@ -38,9 +39,8 @@ Deno.test("a backup that a check could not read is a problem, even after a newer
 
 Deno.test("nobody is told to back up data that may have begun empty", () => {
   const refused = { ...SAVED, Problem: "in other words", Reason: "other-data" };
-  const before = { ...SAVED, Problem: "the data may be other: fleet volume restore db restores" };
   const Places = [{ NodeID: "2", Backup: refused }];
-  for (const state of [{ LastBackup: refused }, { LastBackup: before }, { Places }]) {
+  for (const state of [{ LastBackup: refused }, { Places }]) {
     assert.deepEqual(withBackup(state).ways, ["fleet volume snapshots db"]);
   }
 });
