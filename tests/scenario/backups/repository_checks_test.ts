@@ -232,11 +232,12 @@ Deno.test("no worker gets the person's password, and a failed check is a problem
 
 Deno.test("a failed check names an older node, which may be the only one with the disk", async () => {
   using world = await checkedWorld();
+  await world.backUp();
   world.change("node2", ({ Description }) => (
     { Description: { ...Description, Levels: levelsUpTo(7) } }
   ));
   for (const node of ["h1", "h3"]) world.fail(`${node} backup-inspect`);
-  await world.backUp();
+  await world.ask(`${REPOSITORY}/check`, {});
   await world.clock.advance(60_000);
   assert.match(world.said(), /node h2 has a version of fleet that is too old/);
 });
