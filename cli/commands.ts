@@ -50,7 +50,6 @@ const EVERYDAY: Entries = {
     load: () => import("./status/status.ts"),
   },
   ps: { summary: "List the tasks of all nodes", load: () => import("./everyday/list.ts") },
-  list: { summary: "The same as ps", hidden: true, load: () => import("./everyday/list.ts") },
   logs: {
     summary: "Show the logs of services, stacks or this folder's project",
     load: () => import("./everyday/logs.ts"),

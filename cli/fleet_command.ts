@@ -67,8 +67,8 @@ export class FleetCommand<out F = unknown> extends Command {
     return this.addOption(option) as never;
   }
 
-  /** Accepts a released name of the flag that was added last, and leaves it out of the help. */
-  formerly(flags: string): this {
+  /** Accepts a second name of the flag that was added last, and leaves it out of the help. */
+  alsoNamed(flags: string): this {
     const present = this.options.at(-1)!;
     const option = plain(new Option(flags, present.description)).hideHelp();
     if (present.parseArg) option.argParser(present.parseArg);

@@ -16,6 +16,7 @@ const UPDATE_APP = '"fleet stack update APP" takes newer images safely';
 /** Words that people bring from other programs or from the dashboard. */
 const ADVICE: Readonly<Record<string, string>> = {
   ls: `${LIST_APPS}, and "fleet node ls" the machines`,
+  list: LIST_APPS,
   app: LIST_APPS,
   apps: LIST_APPS,
   containers: LIST_APPS,
@@ -68,6 +69,9 @@ const VERB_ADVICE: Readonly<Record<string, string>> = {
   "fleet domain auth": DOMAINS,
 };
 
+/** Docker's second names, which only the groups that Docker has accept. */
+const SHORT_VERBS: ReadonlyMap<string, string> = new Map([["list", "ls"], ["remove", "rm"]]);
+
 /** The groups whose verbs people type without the group. The first match is named. */
 const GROUPS = ["compose", "stack", "service", "node"] as const;
 /** The top-level commands that people look for under `fleet service`. */
@@ -91,6 +95,8 @@ export function unknownVerbText(
   const error = `error: unknown command '${word}'`;
   const advice = VERB_ADVICE[`${path} ${word}`];
   if (advice) return `${error}: ${advice}`;
+  const short = SHORT_VERBS.get(word);
+  if (short && Object.hasOwn(verbs, short)) return `${error}: use "${path} ${short}"`;
   const meant = relatedCommand(word, path, commands);
   return meant ? `${error}: use "fleet ${meant}"` : error + nearestOrHelp(word, verbs, path);
 }
@@ -108,7 +114,7 @@ const hasVerb = (commands: Entries, group: string, verb: string): boolean =>
   Object.hasOwn(commands[group]?.verbs ?? {}, verb);
 
 function nearestOrHelp(word: string, entries: Entries, path: string): string {
-  const near = nearest(word, Object.keys(entries).filter((name) => !entries[name]!.hidden));
+  const near = nearest(word, Object.keys(entries));
   return near ? `\n(Did you mean ${near}?)` : `: see "${path} --help"`;
 }
 

@@ -7,7 +7,7 @@ import { show } from "./show.ts";
 
 const SHAPE: ListShape = {
   headers: {
-    Local: "TIME",
+    When: "TIME",
     Time: "TIME",
     Until: "UNTIL",
     Ago: "AGO",
@@ -20,7 +20,7 @@ const SHAPE: ListShape = {
     Sentence: "WHAT HAPPENED",
     Text: "WHAT HAPPENED",
   },
-  columns: ["Local", "App", "Text"],
+  columns: ["When", "App", "Text"],
 };
 const DEFAULT_LIMIT = 100;
 
@@ -51,31 +51,20 @@ export const verb = defineVerb({
       Ago: ago(entry.Time, now),
     }));
     const isTable = !flags.format || flags.format.startsWith("table");
-    // A terminal has one clock for all of fleet's times, also for those inside the sentences.
-    const clock = env.stdout.isTTY ? utcTime : localTime;
-    show(env, renderList(SHAPE, isTable ? rows.map((row) => readable(row, clock)) : rows, flags));
+    show(env, renderList(SHAPE, isTable ? rows.map(readable) : rows, flags));
   },
 });
 
-function readable<Row extends Omit<HistoryEntry, "Apps"> & { App: string }>(
-  row: Row,
-  clock: (time: string) => string,
-) {
+function readable<Row extends Omit<HistoryEntry, "Apps"> & { App: string }>(row: Row) {
   const [first = "", ...more] = row.App.split(",");
-  const until = clock(row.Until) === clock(row.Time) ? "" : ` (last at ${clock(row.Until)})`;
+  const until = utcTime(row.Until) === utcTime(row.Time) ? "" : ` (last at ${utcTime(row.Until)})`;
   // A node's entry can concern dozens of apps, which would widen the column for all rows.
-  return more.length === 0 ? { ...row, Local: clock(row.Time), Text: row.Sentence + until } : {
+  return more.length === 0 ? { ...row, When: utcTime(row.Time), Text: row.Sentence + until } : {
     ...row,
-    Local: clock(row.Time),
+    When: utcTime(row.Time),
     App: `${more.length + 1} apps`,
     Text: `${row.Sentence} (${[first, ...more].join(", ")})`,
   };
 }
 
 const utcTime = (time: string): string => `${time.slice(0, 19).replace("T", " ")} UTC`;
-
-function localTime(time: string): string {
-  const date = new Date(time);
-  const shifted = new Date(date.getTime() - date.getTimezoneOffset() * 60_000);
-  return shifted.toISOString().slice(0, 19).replace("T", " ");
-}

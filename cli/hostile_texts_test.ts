@@ -28,7 +28,7 @@ function hostile(answer: Answer): Answer {
 Deno.test("no verb prints terminal control sequences", async () => {
   await using agent = new FakeAgent(hostile(answerMore));
   const verbs = [
-    ...["node ls", "node inspect h1", "node inspect --pretty h1", "node ps h1", "info", "list"],
+    ...["node ls", "node inspect h1", "node inspect --pretty h1", "node ps h1", "info", "ps"],
     ...["service ls", "service ps web2", "service inspect web2", "service inspect --pretty web2"],
     ...["diagnose --lines 0 web2", "network ls", "secret ls", "config ls", "doctor", "audit"],
     ...["node ls --format yaml", "node ls --format {{json .}}", "node inspect nope", "stack ls"],

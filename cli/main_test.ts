@@ -324,6 +324,9 @@ Deno.test("a guessed command names the right one", async () => {
     "node add root@h2": "machine add",
     "-H x machine drain h1": "node drain",
     "volume xyzzy": "volume",
+    "list": "stack ls",
+    "user list": "user ls",
+    "repo remove home": "repo rm",
     "uninstall": "machine rm",
   };
   for (const [typed, meant] of Object.entries(guesses)) {

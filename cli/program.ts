@@ -74,9 +74,6 @@ export async function runProgram(argv: readonly string[], env: CliEnvironment): 
       if (!(error instanceof InterruptedError)) throw error;
       exitCode = EXIT.interrupted;
     } finally {
-      if (env.build.buildKind === "npm" && !COMMANDS[noun]?.local) {
-        await (await import("./older_agent.ts")).warnOfOlderAgent(context);
-      }
       client.close();
       tunnel?.close();
     }
@@ -134,7 +131,7 @@ function addEntries(
   hasFlags = false,
 ): void {
   for (const [name, entry] of Object.entries(entries)) {
-    const command = parent.command(name, { hidden: entry.hidden ?? false }) as FleetCommand;
+    const command = parent.command(name) as FleetCommand;
     command.summary(entry.summary).description(`${entry.summary}.`).helpCommand(false);
     if (entry.notes) command.addHelpText("after", `\n${entry.notes}`);
     if (entry.aliases) command.aliases([...entry.aliases]);

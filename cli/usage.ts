@@ -54,8 +54,8 @@ export interface ListUsage {
 }
 
 /**
- * Measures for a table on a terminal, and for a template that names such a field. Scripts parse the
- * other outputs, so those stay as they are, and ask no node.
+ * Measures for a table on a terminal, and for a template that names such a field. Other outputs
+ * have Docker's columns, and ask no node.
  */
 export async function listUsage(
   { client, env }: Pick<VerbContext, "client" | "env">,
@@ -66,7 +66,7 @@ export async function listUsage(
   const [stats, data] = await Promise.all([
     /\.(CPU|Memory|Disk)\b/.test(format)
       ? client.get<Stats>("/fleet/stats")
-      // A list must also work with an older agent.
+      // A list must also work if the nodes cannot be measured.
       : isShown
       ? client.get<Stats>("/fleet/stats", { query: { quick: true } }).catch(() => undefined)
       : undefined,

@@ -33,6 +33,7 @@ export interface Entry {
   readonly summary: string;
   /** Text below the verbs in the help of a group. */
   readonly notes?: string;
+  /** The second names that Docker's client has for this verb. The help leaves them out. */
   readonly aliases?: readonly string[];
   readonly load?: () => Promise<{ verb: Verb<never> }>;
   readonly verbs?: Entries;
@@ -40,7 +41,6 @@ export interface Entry {
   readonly group?: () => Promise<(command: FleetCommand) => unknown>;
   /** The one exit code of all errors, for a top-level entry that imitates another program. */
   readonly failsWith?: number;
-  readonly hidden?: boolean;
   /**
    * Marks a command that needs no agent, and so works even if the chosen agent is unreachable. Only
    * for top-level entries.

@@ -92,7 +92,7 @@ export interface FleetInfo {
   readonly LeaderID?: string;
   readonly Nodes?: number;
   readonly Managers?: number;
-  /** Number of voting managers: those that have caught up with the log. Older agents omit it. */
+  /** Number of voting managers: those that have caught up with the log. */
   readonly Voters?: number;
   readonly ManagersReachable?: number;
   /** A sentence that says how many manager failures the cluster can tolerate. */

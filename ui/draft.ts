@@ -17,17 +17,12 @@ export const draftKeyOf = (stack: string, version: string) => `${DRAFT_PREFIX}${
 const projectKey = (key: string) => `${key} project`;
 const versionKey = (key: string) => `${key} after`;
 
-/**
- * Returns the stored draft, if there is one. `newest` is the stack's newest version. It fills the
- * draft's `after` field if the draft was stored without a version.
- */
-export function readDraft(storage: Storage, key: string, newest: number): Draft | undefined {
+export function readDraft(storage: Storage, key: string): Draft | undefined {
   const text = storage.getItem(key);
   const project = storage.getItem(projectKey(key));
-  // Earlier releases of the dashboard stored only the text.
   return text === null ? undefined : {
     text,
-    after: Number(storage.getItem(versionKey(key)) ?? newest),
+    after: Number(storage.getItem(versionKey(key))),
     ...(project ? { project: JSON.parse(project) } : {}),
   };
 }

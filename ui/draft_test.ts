@@ -8,10 +8,10 @@ Deno.test("a draft remembers which version of the stack it was begun with", () =
     setItem: (key: string, value: string) => void values.set(key, value),
     removeItem: (key: string) => void values.delete(key),
   };
-  assert.equal(readDraft(storage, "shop", 5), undefined);
+  assert.equal(readDraft(storage, "shop"), undefined);
   keepDraft(storage, "shop", { text: "services: {}", after: 5 });
   // Somebody else has deployed version 6 before the editor is opened again.
-  assert.deepEqual(readDraft(storage, "shop", 6), { text: "services: {}", after: 5 });
+  assert.deepEqual(readDraft(storage, "shop"), { text: "services: {}", after: 5 });
   dropDraft(storage, "shop");
-  assert.deepEqual([readDraft(storage, "shop", 6), values.size], [undefined, 0]);
+  assert.deepEqual([readDraft(storage, "shop"), values.size], [undefined, 0]);
 });

@@ -60,13 +60,7 @@ export function useParameter(name: string): [string, (value: string) => void] {
 
 /** The path after the `#` in the URL, split at slashes. */
 export function useRoute(): readonly string[] {
-  const parse = () => {
-    // In links of older versions, the first page with a filter is the topology.
-    if (location.hash.startsWith("#/?filter=")) {
-      history.replaceState(null, "", location.hash.replace("#/", "#/topology"));
-    }
-    return location.hash.replace(/^#\/?/, "").split("?", 1)[0]!.split("/").map(decoded);
-  };
+  const parse = () => location.hash.replace(/^#\/?/, "").split("?", 1)[0]!.split("/").map(decoded);
   const [route, setRoute] = useState(parse);
   // A plain effect runs after the first drawing, and would miss a change in between.
   useLayoutEffect(() => {

@@ -92,7 +92,7 @@ export function withFields(spec: ServiceSpec, fields: SpecFields): ServiceSpec {
       ? {
         EndpointSpec: {
           ...spec.EndpointSpec,
-          // Older managers take only single ports, and a request has no room for very many.
+          // Docker's API lists single ports, but a request has no room for very many.
           Ports: inLongRanges(
             kept(fields.ports, inRanges(spec.EndpointSpec?.Ports), portLine, parsePort),
           ),

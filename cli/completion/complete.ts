@@ -120,7 +120,7 @@ function entryOf(entries: Readonly<Record<string, Entry>>, word: string): Entry 
 }
 
 function commandNames(entries: Readonly<Record<string, Entry>>): Candidate[] {
-  return Object.entries(entries).filter(([, { hidden }]) => !hidden)
+  return Object.entries(entries)
     .map(([value, { summary }]) => ({ value, help: summary }));
 }
 

@@ -37,7 +37,7 @@ Deno.test("completion offers the matching names, without those already on the co
   assert.deepEqual(await values("service", "create", "--network", ""), ["back"]);
   assert.deepEqual(await values("backup", ""), [":files"]);
   assert.deepEqual(await values("service", "scale", "w"), ["web", "worker"]);
-  assert.deepEqual(await values("list", "we"), ["web"]);
+  assert.deepEqual(await values("ps", "we"), ["web"]);
   assert.deepEqual(await values("join-token", ""), ["worker", "manager"]);
   assert.deepEqual(await values("completion", ""), ["bash", "zsh", "fish"]);
   assert.deepEqual(await values("lab", "exec", "h2"), ["h2"]);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type { DeployRequest } from "@/src/features/stacks/request/request.model.ts";
-import { PLACEHOLDER_LABEL, TAKEOVER_LABEL } from "@/src/model/stacks/compose_labels.ts";
+import { TAKEOVER_LABEL } from "@/src/model/stacks/compose_labels.ts";
 import { isStopped } from "@/src/model/services/stopped.ts";
 import type { CliCluster } from "@/tests/support/cli_cluster.ts";
 import { composeCluster, logAnswer } from "@/tests/support/compose_cluster.ts";
@@ -97,7 +97,6 @@ Deno.test("a project that Docker Compose runs is not reported as stopped", async
   };
   await using cluster = composeCluster({
     engine: (path) => answers[path],
-    answer: ({ query }) => query["filters"]?.includes(PLACEHOLDER_LABEL) ? [] : undefined,
   });
   for (const line of ["stop", "down", "down -v", "down db"]) {
     const { code, err } = await typing(cluster)(`compose ${line}`);

@@ -17,7 +17,7 @@ export const verb = defineVerb({
     addTimeoutFlag(command.argument("[service...]", "Only these services"))
       .flag("--remove-orphans", "Also remove services that are no longer in the file")
       .flag("-v, --volumes", "Also delete the services' named and anonymous volumes on all nodes")
-      .formerly("--volume")
+      .alsoNamed("--volume")
       .value(
         "--rmi <which>",
         "Also remove images: local (those without image: in the file) or all",

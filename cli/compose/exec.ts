@@ -15,7 +15,7 @@ export const verb = defineVerb({
       .flag("-d, --detach", "Start the command, and do not wait for it")
       .flag("-i, --interactive", "Pass standard input to the command (default true)")
       .flag("-T, --no-tty", "Give the command no terminal (default with a pipe or a file)")
-      .formerly("--no-TTY")
+      .alsoNamed("--no-TTY")
       .flag("--privileged", "Give the command all capabilities")
       .ignored("-t, --tty")
       .examples("fleet compose exec web sh", "fleet compose exec -T db pg_dump shop >shop.sql"),

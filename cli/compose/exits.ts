@@ -3,7 +3,7 @@ import type { Container } from "./containers.ts";
 
 export interface Exit {
   readonly container: Container;
-  /** Undefined if the program has failed and runs again under 0.4.0, which keeps no code. */
+  /** Undefined if the program runs again, and its task has no code of the failed run. */
   readonly code: number | undefined;
   readonly restarts: boolean;
 }

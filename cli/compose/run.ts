@@ -61,11 +61,11 @@ const define = (command: FleetCommand) =>
     .list("--env-from-file <path>", "Add a file of variables to the service's env_file")
     .flag("-i, --interactive", "Pass standard input to the command (default true)")
     .list("-l, --label <label>", "Set a label (NAME=value)")
-    .formerly("--labels <label>")
+    .alsoNamed("--labels <label>")
     .value("--name <name>", "Name it PROJECT_NAME")
     .flag("--no-deps", "Do not start the services that it depends on, nor wait for them")
     .flag("-T, --no-tty", "Give it no terminal (default without a terminal here)")
-    .formerly("--no-TTY")
+    .alsoNamed("--no-TTY")
     .list("-p, --publish <port>", "Publish a port, such as 8080:80")
     .value(
       "--pull <word>",
@@ -81,7 +81,7 @@ const define = (command: FleetCommand) =>
     .flag("--use-aliases", "Let the service's names on its networks lead to it too")
     .value("-u, --user <user>", "Run as this user or UID")
     .list("-v, --volume <mount>", "Mount a volume or folder (SOURCE:TARGET[:ro])")
-    .formerly("--volumes <mount>")
+    .alsoNamed("--volumes <mount>")
     .flag("--with-registry-auth", "Send your registry login to the node")
     .value("-w, --workdir <folder>", "Folder in the container to run in")
     .ignored("-t, --tty", "--quiet-build", "--quiet-pull")

@@ -3,8 +3,6 @@ import type { VerbContext } from "../verb.ts";
 
 /** Time alone can end a wait, and so can a node's state. */
 const MAX_PAUSE_MS = 500;
-/** Without word from the manager, the pause begins here and doubles. */
-const FIRST_PAUSE_MS = 50;
 
 /** Tells a command when its stack may have changed. */
 export class StackChanges {
@@ -13,7 +11,6 @@ export class StackChanges {
   readonly #closed = new AbortController();
   #mark: number | undefined;
   #request: Promise<void> | undefined;
-  #pauseMs = FIRST_PAUSE_MS;
 
   constructor(context: Pick<VerbContext, "client" | "env">, stack: string) {
     this.#context = context;
@@ -42,9 +39,8 @@ export class StackChanges {
       const query = { after: this.#mark };
       this.#mark = (await client.get<{ Mark: number }>(this.#path, { query, signal })).Mark;
     } catch {
-      // A manager of 0.3.0 lacks the route. The next look reports any other failure.
-      await env.sleep(this.#pauseMs, signal).catch(() => {});
-      this.#pauseMs = Math.min(2 * this.#pauseMs, MAX_PAUSE_MS);
+      // The next look at the stack reports the failure.
+      await env.sleep(MAX_PAUSE_MS, signal).catch(() => {});
     }
   }
 }

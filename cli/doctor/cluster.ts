@@ -1,11 +1,11 @@
 /** Gets the cluster's list of problems, with fresh probes, from a manager that has a leader. */
-import { messageOf } from "@/src/base/errors.ts";
+import { kindOf, messageOf } from "@/src/base/errors.ts";
 import type { ApiNode } from "@/src/client/api_types.ts";
-import { type ApiClient, ApiError } from "@/src/client/client.ts";
+import type { ApiClient } from "@/src/client/client.ts";
 import { hostname } from "@/src/client/nodes.ts";
 import { checkMachines } from "@/src/features/checkups/model/check_machines.ts";
 import { withFreshChecks } from "@/src/features/checkups/model/checkup.ts";
-import { trouble, uncheckedFirewall } from "@/src/features/checkups/model/kinds.ts";
+import { uncheckedFirewall } from "@/src/features/checkups/model/kinds.ts";
 import type { ClusterStatus } from "@/src/features/stacks/status/app_status.model.ts";
 import { survivorsText } from "@/src/features/stacks/status/words.model.ts";
 import type { FirewallFindings } from "@/src/model/ports/guarded_port.ts";
@@ -23,7 +23,7 @@ interface Cluster {
 export async function clusterFindings(context: VerbContext, cluster: Cluster): Promise<Finding[]> {
   const list = await context.client.post<ProblemList>("/fleet/checkup").catch(
     (error) => {
-      if (!isUnknownRoute(error)) throw error;
+      if (kindOf(error) !== "forbidden") throw error;
       return probeFromHere(context, cluster);
     },
   );
@@ -42,7 +42,7 @@ function findingsOf({ Problems, Fine }: ProblemList): Finding[] {
   return [...serious, ...notices, ...Fine].map(findingOf);
 }
 
-/** For a manager of 0.5.0, and for a person who may not start a checkup. */
+/** For a person who may not start a checkup. */
 async function probeFromHere(
   context: VerbContext,
   { nodes, selfId, dataPort }: Cluster,
@@ -61,26 +61,14 @@ async function probeFromHere(
   return withFreshChecks(listed, [...checks, ...await firewallChecks(context.client)]);
 }
 
-/** A missing list is an error, because it could hide errors. */
-async function storedList(client: ApiClient): Promise<ProblemList> {
-  try {
-    return await client.get<ProblemList>("/fleet/problems");
-  } catch (error) {
-    if (!isUnknownRoute(error)) throw error;
-    const text = "the state of nodes, services and data is not checked: " +
-      `this manager gives no list of problems (${messageOf(error)})`;
-    const wayOut = "use the manager's own program, or fleet upgrade --all";
-    return { Problems: [trouble("node-unchecked", "cluster", text, wayOut)], Fine: [] };
-  }
-}
+const storedList = (client: ApiClient): Promise<ProblemList> => client.get("/fleet/problems");
 
-/** The ports that the nodes' own firewall rules miss. Managers before 0.5.0 cannot tell. */
+/** The ports that the nodes' own firewall rules miss. */
 async function firewallChecks(client: ApiClient): Promise<Check[]> {
   try {
     const { Problems, Unchecked } = await client.get<FirewallFindings>("/fleet/doctor/firewalls");
     return [...Problems, ...Unchecked.map(uncheckedFirewall)];
   } catch (error) {
-    if (isUnknownRoute(error)) return [];
     return [uncheckedFirewall({ Node: "cluster", Reason: messageOf(error) })];
   }
 }
@@ -100,11 +88,6 @@ export async function appFindings(client: ApiClient): Promise<Finding[]> {
     const text = survivorsText(await client.get<ClusterStatus>("/fleet/status"));
     return text === undefined ? [] : [ok("cluster", text)];
   } catch (error) {
-    if (isUnknownRoute(error)) return [];
     return [warning("cluster", `the apps are not checked: ${messageOf(error)}`, "fleet status")];
   }
 }
-
-/** An older manager refuses an unknown route to people with limited rights. */
-const isUnknownRoute = (error: unknown): boolean =>
-  error instanceof ApiError && [403, 404].includes(error.status);

@@ -110,7 +110,7 @@ async function look(context: VerbContext, local: boolean): Promise<Finding[]> {
   if (members.level === "error") {
     // Without a leader, this node cannot check the other nodes, and its list of nodes may be old.
     const others = (await client.get<ApiNode[]>("/nodes")).filter(({ ID }) => ID !== Swarm.NodeID);
-    const { Command } = stepWithoutQuorum(info.Voters ?? info.Managers ?? 0);
+    const { Command } = stepWithoutQuorum(info.Voters ?? 0);
     return [
       ...found,
       members,

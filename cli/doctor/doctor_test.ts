@@ -186,7 +186,7 @@ Deno.test("without a quorum only this node is checked", async () => {
   await using agent = new FakeAgent((request) => {
     if (request.path === "/fleet/self/health") return WELL;
     if (request.path !== "/fleet/info") return answerFixture(request);
-    return { Managers: 3, ManagersReachable: 1, Tolerance: "1 of 3 managers answers." };
+    return { Managers: 3, Voters: 3, ManagersReachable: 1, Tolerance: "1 of 3 managers answers." };
   });
   const { code, out } = await runFleet(["doctor"], { host: agent.host });
   assert.equal(code, 1);
@@ -199,16 +199,6 @@ Deno.test("without a quorum only this node is checked", async () => {
 Deno.test("a firewall that blocks names, and a unit that forbids setgid bits, are errors", () => {
   assert.match(problems({ NamesBlocked: true }).join(), /^error: .*resolve names.* -> .*port 53/);
   assert.match(problems({ SetIdForbidden: true }).join(), /^error: .* -> remove RestrictSUIDSGID/);
-});
-
-Deno.test("what an older manager cannot tell is not called fine", async () => {
-  await using agent = new FakeAgent((request) => {
-    if (request.path === "/fleet/info") return { Managers: 1, ManagersReachable: 1 };
-    return request.path === "/fleet/problems" ? undefined : answerMore(request);
-  });
-  const { out } = await runFleet(["doctor"], { host: agent.host });
-  assert.match(out, /error +cluster: the state of nodes, services and data is not checked/);
-  assert.match(out, /ok +h2: engine/);
 });
 
 Deno.test("a flushed firewall is neither in order nor restored, and needs a restart", () => {

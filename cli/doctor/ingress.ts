@@ -26,7 +26,7 @@ export interface Report {
     /** True unless `State` is `failed`, so untested ports count as working. */
     readonly OK: boolean;
     readonly Reason: string;
-    /** Set if `Reason` adds nothing to the table; absent from managers before 0.3.0. */
+    /** Set if `Reason` adds nothing to the table. */
     readonly Routine?: true;
   }[];
 }

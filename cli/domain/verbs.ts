@@ -20,7 +20,6 @@ For a service without a file: fleet service update --domain, --domain-login.`;
 export const DOMAIN: Entries = {
   ls: {
     summary: "List the names under which browsers reach services",
-    aliases: ["list"],
     load: () => import("./ls.ts"),
   },
   unprotect: {

@@ -65,7 +65,7 @@ Deno.test("a list has the running tasks of jobs, but not their ended ones", asyn
     return "complete" in states ? [job(first!, "running"), job(second!, "complete")] : [];
   });
   const idsOf = async (...args: string[]) =>
-    (await runFleet(["list", "-q", ...args], { host: agent.host })).out.trim().split("\n").sort();
+    (await runFleet(["ps", "-q", ...args], { host: agent.host })).out.trim().split("\n").sort();
   deepStrictEqual(await idsOf(), [first!.ID]);
   deepStrictEqual(await idsOf("--all"), [first!.ID, second!.ID].sort());
 });
@@ -77,7 +77,7 @@ Deno.test("a task in another container's network does not show its node's addres
     await using agent = new FakeAgent((request) =>
       request.path === "/tasks" ? tasks : answerFixture(request)
     );
-    const { out } = await runFleet(["list", "--format", "{{.Address}}"], { host: agent.host });
+    const { out } = await runFleet(["ps", "--format", "{{.Address}}"], { host: agent.host });
     return out.trim();
   };
   strictEqual(/^[\d.]+/.test(await addressWith({})), true);

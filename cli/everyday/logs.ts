@@ -1,6 +1,7 @@
 import { FleetError } from "@/src/base/errors.ts";
 import { STACK_LABEL } from "@/src/core/stack/naming.ts";
 import type { ApiService } from "@/src/client/api_types.ts";
+import { isPassing } from "@/src/client/client.ts";
 import { segment } from "@/src/client/query.ts";
 import { EXIT } from "../exit_codes.ts";
 import { orDidYouMean } from "../nearest.ts";
@@ -80,8 +81,10 @@ async function savedSource(
 ): Promise<LogSource | undefined> {
   const path = `/fleet/saved/${segment(name)}`;
   const query = { stdout: true, tail: "0" };
-  // An older agent refuses the route in several ways.
-  const answer = await client.request("GET", `${path}/logs`, { query }).catch(() => undefined);
+  const answer = await client.request("GET", `${path}/logs`, { query }).catch((error: unknown) => {
+    // A refusal means that the name has no logs that this person may read.
+    if (isPassing(error)) throw error;
+  });
   if (!answer) return undefined;
   await answer.body?.cancel();
   warn(`${name} does not run. These are the last lines of its removed containers.`);

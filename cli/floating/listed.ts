@@ -1,5 +1,5 @@
 import type { ListedFloating, ListedNode } from "@/src/features/floating/model/floating.ts";
-import { type ApiClient, ignoreMissing } from "@/src/client/client.ts";
+import type { ApiClient } from "@/src/client/client.ts";
 
 export const listFloating = (client: ApiClient): Promise<ListedFloating[]> =>
   client.get<ListedFloating[]>("/fleet/floating");
@@ -7,12 +7,8 @@ export const listFloating = (client: ApiClient): Promise<ListedFloating[]> =>
 export const namesOf = (nodes: readonly ListedNode[]): string =>
   nodes.map(({ Name }) => Name).join(", ");
 
-/** Like {@link listFloating}, but an older manager knows none. */
-export const floatingIfAny = async (client: ApiClient): Promise<ListedFloating[]> =>
-  await listFloating(client).catch(ignoreMissing) ?? [];
-
 /** The floating addresses that a node holds. */
 export async function heldBy(client: ApiClient, nodeId: string): Promise<ListedFloating[]> {
-  const all = await floatingIfAny(client);
+  const all = await listFloating(client);
   return all.filter(({ Holders }) => Holders.some(({ ID }) => ID === nodeId));
 }

@@ -7,12 +7,10 @@ export const FLOATING: Entries = {
   },
   ls: {
     summary: "List floating addresses and their nodes",
-    aliases: ["list"],
     load: () => import("./ls.ts"),
   },
   rm: {
     summary: "Remove floating addresses",
-    aliases: ["remove"],
     load: () => import("./rm.ts"),
   },
 };

@@ -177,7 +177,7 @@ async function apply(
     await stackDetails(client, stack);
     await deploy(stack, { ...batchOf(all, stack, true), DryRun: true })
       .then(() => stacks.push(stack), (error) => {
-        // An older manager refuses every stack, so the import does not begin.
+        // A cluster that takes no work refuses every stack, so the import does not begin.
         if (!(error instanceof FleetError) || error.kind === "unavailable") throw error;
         failures.push(`stack ${stack}: ${error.message}`);
       });

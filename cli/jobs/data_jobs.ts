@@ -1,4 +1,4 @@
-/** Where the follower finds moves, backups, restores and checks. Older managers have these routes. */
+/** Where the follower finds moves, backups, restores and checks. */
 import { FleetError } from "@/src/base/errors.ts";
 import { segment } from "@/src/client/query.ts";
 import { stackProgress, volumeProgress } from "@/src/features/backups/jobs/job_progress.model.ts";

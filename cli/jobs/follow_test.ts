@@ -9,6 +9,7 @@ const Job = { ID: "job", Phase: "run", Step: "prepare" };
 const RUNNING = {
   ...{
     ID: "job",
+    Names: [],
     Job,
     Move: Job,
     Moves: [{ ID: "job", Names: ["db"] }],
@@ -102,18 +103,12 @@ Deno.test("the follower outlasts a change of leader, and tells a stall and its e
   ]);
 });
 
-Deno.test("stack cancel fails if a job continues, and an older manager is refused", async () => {
+Deno.test("stack cancel fails if a job continues", async () => {
   const some = await run(
     "stack cancel shop",
     () => [{ Outcome: "cancelled", Sentence: "a" }, { Outcome: "refused", Sentence: "b" }],
   );
   assert.deepEqual([some.code, some.out, some.said], [1, "a\n", "b\n"]);
-  const old = await run(
-    "stack cancel shop",
-    (what) => /^(shop|cancel-job)$/.test(what) ? {} : refusal(404, "page not found"),
-  );
-  assert.deepEqual([old.code, old.out], [1, ""]);
-  assert.match(old.said, /fleet upgrade --all/);
 });
 
 Deno.test("both commands that follow a stack's move tell its stall", async () => {

@@ -17,7 +17,7 @@ export function stallWarner(
   return async (jobs, signal) => {
     if (env.now() - askedMs < ASK_EVERY_MS) return;
     askedMs = env.now();
-    // Managers before 0.4.0 have no such list.
+    // A failure of this side question must not end the wait for the job.
     const all = await client.get<ListedJob[]>("/fleet/jobs", { signal }).catch(() => []);
     const own = all.filter((one) => jobs.some((job) => isSame(job, one)));
     const matters = (one: ListedJob) =>

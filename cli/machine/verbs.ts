@@ -7,7 +7,6 @@ export const MACHINE: Entries = {
   },
   ls: {
     summary: "List the cluster's machines",
-    aliases: ["list"],
     load: () => import("./ls.ts"),
   },
   ssh: {
@@ -20,7 +19,6 @@ export const MACHINE: Entries = {
   },
   rm: {
     summary: "Remove a machine from its cluster",
-    aliases: ["remove"],
     load: () => import("./rm.ts"),
   },
 };

@@ -37,7 +37,7 @@ export async function everyPage(
   const pages = new Map<string, string>();
   const { version } = env.build;
   const visit = async (path: string, entry: Entry): Promise<void> => {
-    const children = Object.entries(entry.verbs ?? {}).filter(([, { hidden }]) => !hidden);
+    const children = Object.entries(entry.verbs ?? {});
     const command = new FleetCommand(path);
     if (entry.load) (await entry.load()).verb.define(command);
     (await entry.group?.())?.(command);

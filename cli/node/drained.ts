@@ -10,7 +10,6 @@ import { filtersText, segment } from "@/src/client/query.ts";
 import { fetchNames } from "../tasks.ts";
 import type { VerbContext } from "../verb.ts";
 import { getNode } from "@/src/client/nodes.ts";
-import { kindOf } from "@/src/base/errors.ts";
 import { STACK_LABEL } from "@/src/core/stack/naming.ts";
 import { drainMovesOf, drainMoveText } from "@/src/features/volumes/listing/left_behind.model.ts";
 import type { DrainMove } from "@/src/features/volumes/inventory/volume_list.model.ts";
@@ -149,14 +148,9 @@ async function leftOn(client: ApiClient, nodeId: string): Promise<Left[] | "down
   return [...apps, ...tasks];
 }
 
-/** The apps that the drain has yet to move with their data. An older manager moves none. */
+/** The apps that the drain has yet to move with their data. */
 async function movesOff(client: ApiClient, nodeId: string): Promise<DrainMove[]> {
-  try {
-    return drainMovesOf(await volumesForDrain(client, nodeId));
-  } catch (error) {
-    if (kindOf(error) === "not-found") return [];
-    throw error;
-  }
+  return drainMovesOf(await volumesForDrain(client, nodeId));
 }
 
 /** Leaves out the tasks of the `moving` stacks, for which their moves stand. */

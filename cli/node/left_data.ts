@@ -1,5 +1,5 @@
 /** Tells people about the data that a node would leave behind. */
-import { kindOf, messageOf } from "@/src/base/errors.ts";
+import { messageOf } from "@/src/base/errors.ts";
 import {
   describeDataLeftBehind,
   drainMovesOf,
@@ -38,11 +38,10 @@ export async function volumesForDrain(
 export const maybeListedVolumes = (client: ApiClient): Promise<ListedVolume[] | undefined> =>
   listedVolumes(client, AbortSignal.timeout(LIST_TIMEOUT_MS)).catch(() => undefined);
 
-/** The warning about a list that failed. An older manager has no list. */
-export const unlistedLines = (error: unknown): string[] =>
-  kindOf(error) === "not-found"
-    ? []
-    : [`The node's data cannot be listed, and stays on it: ${messageOf(error)}`];
+/** The warning about a list that failed. */
+export function unlistedLines(error: unknown): string[] {
+  return [`The node's data cannot be listed, and stays on it: ${messageOf(error)}`];
+}
 
 /** The lines about a node's data, and the way to keep it. */
 export function leftLines(

@@ -47,7 +47,7 @@ export const verb = defineVerb({
     const needsTls = !flags.quiet && Boolean(flags.format) && flags.format !== "table";
     const cluster = needsTls ? await client.get<ApiSwarm>("/swarm") : undefined;
     const usage = await listUsage({ client, env }, flags, "nodes");
-    // A narrow terminal leaves out the id, but never the host name.
+    // Docker marks the id. A narrow terminal leaves that out, but never the host name.
     const marked = env.stdout.isTTY ? "Hostname" : "IDAndSelf";
     show(env, renderNodes(nodes, { self, marked }, cluster, flags, usage));
     if (!flags.quiet && !flags.format) env.stderr.write(nodes.map(stoppedEngineNote).join(""));

@@ -22,7 +22,7 @@ export const verb = defineVerb({
         "Remove unneeded images when this much of a node's disk is in use (80%), or off",
         parsePercent,
       )
-      .formerly("--image-gc <percent>")
+      .alsoNamed("--image-gc <percent>")
       .value(
         "--volumes <word>",
         "If a task's data is on a lost or drained node: stay (wait for the node) or anywhere (start empty)",

@@ -15,7 +15,7 @@ import { hostname } from "@/src/client/nodes.ts";
 import type { Served, Sighting } from "@/src/features/domains/model/served.ts";
 import type { ListedFloating } from "@/src/features/floating/model/floating.ts";
 import { floatingAddressFor } from "@/src/features/floating/model/held.ts";
-import { floatingIfAny } from "../floating/listed.ts";
+import { listFloating } from "../floating/listed.ts";
 import type { VerbContext } from "../verb.ts";
 import { hasLocalMesh } from "@/src/model/ports/node_mesh.ts";
 import { AGAIN, poll } from "../poll.ts";
@@ -49,7 +49,7 @@ export async function addressLines(
     client.get<ListedDomain[]>("/fleet/domains"),
     client.get<ApiNode[]>("/nodes"),
     ownNodeId(client),
-    floatingIfAny(client),
+    listFloating(client),
   ]);
   // With --detach, a task may still wait for its first health check.
   const runningOf = (id: string) =>
@@ -112,7 +112,7 @@ export async function untilServed(
   await Promise.all(open.map(({ ID }) => look(context, ID, false)));
 }
 
-/** Undefined if the manager cannot tell, as one of 0.3.0 cannot. */
+/** Undefined if the manager cannot tell, as when the service is gone. */
 function look(
   { client, env }: Context,
   id: string,

@@ -5,7 +5,7 @@ import { STACK_LABEL } from "@/src/core/stack/naming.ts";
 import { stackPath } from "@/src/features/stacks/deploy/deployments.client.ts";
 import { stackFilter } from "@/src/features/stacks/records/stack_filter.client.ts";
 import type { DownAnswer, DownRequest } from "@/src/features/stacks/down/down_request.model.ts";
-import { PLACEHOLDER_LABEL, PROJECT_LABEL } from "@/src/model/stacks/compose_labels.ts";
+import { PROJECT_LABEL } from "@/src/model/stacks/compose_labels.ts";
 import { labelledName } from "@/src/model/containers/container_name.ts";
 import type { VerbContext } from "../verb.ts";
 import { labelled } from "./compose_project.ts";
@@ -86,11 +86,6 @@ export async function removeServices(
         [labelledName(Labels), Labels["com.docker.swarm.task.name"]].includes(Names?.[0]?.slice(1)))
     ).flatMap(({ Labels }) => Labels["com.docker.swarm.service.id"] ?? []);
     if (left.some((id) => names.length === 0 || ids.includes(id))) return AGAIN;
-    // A node with release 0.4.0 frees them last.
-    const held = `${PLACEHOLDER_LABEL}=${stack}`;
-    if (names.length === 0 && (await labelled(client, "/containers/json", held, true))[0]) {
-      return AGAIN;
-    }
     return { ...begun, services: all.filter(({ ID }) => ids.includes(ID)) };
   });
 }

@@ -1,14 +1,8 @@
 import type { ApiInfo, ApiNode, FleetInfo } from "@/src/client/api_types.ts";
+import type { ManagerCounts } from "@/src/model/cluster/tolerance.ts";
 import { confirm } from "../confirm.ts";
 import { EXIT } from "../exit_codes.ts";
 import { defineVerb } from "../verb.ts";
-
-interface Managers extends FleetInfo {
-  readonly Managers?: number;
-  /** Number of voting managers: those that have caught up with the log. Older agents omit it. */
-  readonly Voters?: number;
-  readonly ManagersReachable?: number;
-}
 
 export const verb = defineVerb({
   define: (command) =>
@@ -25,7 +19,7 @@ export const verb = defineVerb({
   async run({ client, env, print }, _args, flags) {
     const [{ Swarm }, fleet] = await Promise.all([
       client.get<ApiInfo>("/info"),
-      client.get<Managers>("/fleet/info"),
+      client.get<ManagerCounts>("/fleet/info"),
     ]);
     const state = Swarm?.LocalNodeState ?? "inactive";
     if (state !== "active" || !Swarm?.ControlAvailable) {
@@ -47,7 +41,7 @@ export const verb = defineVerb({
       );
     }
     print(`   ${fleet.Tolerance}`);
-    const total = fleet.Voters ?? fleet.Managers ?? managers.length;
+    const total = fleet.Voters ?? managers.length;
     const needed = Math.floor(total / 2) + 1;
     if ((fleet.ManagersReachable ?? 0) >= needed) {
       print("\nA majority answers: there is nothing to recover.");

@@ -7,7 +7,6 @@ export const REGISTRY: Entries = {
   },
   ls: {
     summary: "List registry logins",
-    aliases: ["list"],
     load: () => import("./ls.ts"),
   },
   logout: { summary: "Remove a registry login", load: () => import("./logout.ts") },

@@ -7,7 +7,6 @@ export const REPO: Entries = {
   },
   ls: {
     summary: "List Git repositories with their stacks",
-    aliases: ["list"],
     load: () => import("./ls.ts"),
   },
   sync: {
@@ -32,7 +31,6 @@ export const REPO: Entries = {
   },
   rm: {
     summary: "Forget repositories; their stacks keep running",
-    aliases: ["remove"],
     load: () => import("./rm.ts"),
   },
 };

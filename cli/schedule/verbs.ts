@@ -23,7 +23,6 @@ Backups and updates have their own schedules:
 export const SCHEDULE: Entries = {
   ls: {
     summary: "List scheduled services with their last and next runs",
-    aliases: ["list"],
     load: () => import("./ls.ts"),
   },
 };

@@ -121,8 +121,7 @@ async function stacksWithData(context: VerbContext): Promise<string[]> {
   const services = await context.client
     .get<{ Spec: { Labels?: Record<string, string> } }[]>("/services");
   const names = new Set(services.flatMap(({ Spec }) => Spec.Labels?.[STACK_LABEL] ?? []));
-  // Older managers lack this list, and no backup needs it.
-  const known = await context.client.get<{ Name: string }[]>("/fleet/stacks").catch(() => []);
+  const known = await context.client.get<{ Name: string }[]>("/fleet/stacks");
   const all = await Promise.all(
     [...new Set([...names, ...known.map(({ Name }) => Name)])].sort()
       .map((name) => dataStatus(context, name)),

@@ -20,11 +20,8 @@ Deno.test("a list of files has one row a file, and says how many it leaves out",
   assert.equal(JSON.parse(json.out).Path, "./data/a\nb");
 });
 
-Deno.test("a manager without single files gets one refusal, and never a whole restore", async () => {
-  await using agent = new FakeAgent(() => refusal(404, "page not found"));
-  for (const line of ["stack backups --files shop", "stack restore shop --yes --path ./a"]) {
-    assert.match((await fleet(agent, line)).err, /backup-files: .* run fleet upgrade --all/);
-  }
+Deno.test("--to without --path starts no whole restore", async () => {
+  await using agent = new FakeAgent(() => undefined);
   assert.match((await fleet(agent, "stack restore shop --yes --to out")).err, /--to needs --path/);
 });
 

@@ -79,7 +79,7 @@ async function missingEntries(
     if (state === "other") others.push(name);
     hasOwnFiles ||= state !== "missing" && entry.kind === "file";
   }
-  // Here, a mark would end the mounts of the folder's own files. Managers before 0.7.0 name no `Own`.
+  // Here, a mark would end the mounts of the folder's own files.
   if (folder === checkout.From && hasOwnFiles && [...missing.keys()].some(isMark)) {
     throw refusal(`${given} is the project's own folder`);
   }

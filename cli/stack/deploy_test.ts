@@ -236,19 +236,6 @@ Deno.test("a compose file is kept as typed, unless it has the value of a secret"
   await kept(secret("content: hunter2"));
 });
 
-Deno.test("nothing is deployed while a manager is too old", async () => {
-  await using old = new CliCluster({
-    answer: ({ path }) => path.startsWith("/fleet/") ? refusal(404, "page not found") : undefined,
-  });
-  assert.match((await deploy(old)).err, /upgrade the managers first/);
-  assert.deepEqual(old.agent.writes, []);
-  await using mixed = new CliCluster();
-  mixed.describe({ Levels: { kernel: 2 } });
-  const { code, err } = await deploy(mixed);
-  assert.match(err, /a manager has a version .* upgrade it first/);
-  assert.deepEqual([code, mixed.writes], [1, []]);
-});
-
 const PAGE = (content: string, label = "b") =>
   `services: {web: {image: x, configs: [page]}}
 configs: {page: {content: ${content}, labels: {a: ${label}}}}`;

@@ -9,7 +9,7 @@ import { dataTitle } from "@/src/model/data/task_data.ts";
 import { isVolumeName } from "@/src/model/data/volume.ts";
 import type { VerbContext } from "../verb.ts";
 
-/** The volumes and folders that the stack has used. An older manager names none. */
+/** The volumes and folders that the stack has used. */
 export async function usedData(client: ApiClient, stack: string): Promise<readonly KeptData[]> {
   const details = await client.get<StackDetails>(stackPath(stack)).catch(ignoreMissing);
   return details?.UsedData ?? [];

@@ -4,7 +4,7 @@ import { type ApiClient, ApiError } from "@/src/client/client.ts";
 import { stackDetails } from "@/src/features/stacks/deploy/deployments.client.ts";
 import type { StackDetails } from "@/src/features/stacks/overview/listed_stack.model.ts";
 
-/** @throws FleetError unavailable on a node that is not a manager, or an older one */
+/** @throws FleetError unavailable on a node that is not a manager */
 export async function managersStack(client: ApiClient, stack: string): Promise<StackDetails> {
   try {
     return await stackDetails(client, stack);

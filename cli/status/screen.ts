@@ -23,15 +23,13 @@ import {
 import { causeText, hasOutage, STATE_WORDS, stepText } from "@/src/model/app_words.ts";
 import { stepWithoutQuorum } from "@/src/model/cluster/tolerance.ts";
 import { outsideText } from "@/src/model/networks/outside_words.ts";
-import { type Line, shortened, widthOf, wrapped, wrappedAdvice } from "../render/lines.ts";
+import { type Line, shortened, widthOf, wrappedAdvice } from "../render/lines.ts";
 import { UPGRADE_COMMAND } from "@/src/model/upgrade/gate.ts";
 
 export interface ScreenOptions {
   readonly width: number;
   /** Shows whole reasons, and the death of each of an app's machines. */
   readonly isDetailed: boolean;
-  /** A pipe gets the same lines for each app in every cluster, because scripts read them. */
-  readonly isTerminal: boolean;
 }
 
 const HEADERS = ["APP", "STATE", "MACHINE", "BACKUP"];
@@ -48,12 +46,9 @@ const MAX_LISTED = 6;
 const TOLD_KINDS = ["standby", "app-away"];
 const MAX_PROBLEMS = 2;
 
-const wrapping = ({ isTerminal }: ScreenOptions): typeof wrapped =>
-  isTerminal ? wrappedAdvice : wrapped;
-
 export function statusScreen(status: ClusterStatus, options: ScreenOptions): Line[] {
-  const paragraph = (words: Words | string) => wrapping(options)(words, options.width, "");
-  const { JustTakenDown = status.TakenDown } = status;
+  const paragraph = (words: Words | string) => wrappedAdvice(words, options.width, "");
+  const { JustTakenDown = [] } = status;
   const takenDown = JustTakenDown.length > 0 && !options.isDetailed
     ? [`Taken down: ${JustTakenDown.join(", ")}`]
     : [];
@@ -131,7 +126,7 @@ function appLines(status: ClusterStatus, options: ScreenOptions): Line[] {
     return [
       ...hasOwnLine ? [[name]] : [],
       rowOf([hasOwnLine ? "" : name, ...rows[index]!], inRow),
-      ...notes.flatMap((note) => wrapping(options)(note, options.width, INDENT)),
+      ...notes.flatMap((note) => wrappedAdvice(note, options.width, INDENT)),
     ];
   });
   return [rowOf(HEADERS, ifFits("ADDRESS")), ...lines];
@@ -211,15 +206,14 @@ function causesOf(app: AppStatus, isDetailed: boolean): string[] {
 
 /** The lines below an app's row. */
 function notesOf(app: AppStatus, status: ClusterStatus, options: ScreenOptions): Words[] {
-  const { isDetailed, isTerminal } = options;
+  const { isDetailed } = options;
   const notes = verdictNotes(app, status, isDetailed);
   const away = awayText(app);
   if (away) notes.push({ tone: "busy", text: away });
   for (const text of app.Closed ?? []) notes.push({ tone: "busy", text });
-  const ready = isTerminal && !hasOutage(app) && readyStandbyText(app);
+  const ready = !hasOutage(app) && readyStandbyText(app);
   if (ready) notes.push({ tone: "ok", text: `standby: ${ready}` });
-  const outlooks = isTerminal ? tellingOutlooks(app) : app.IfMachineDies;
-  for (const outlook of outlooks.slice(0, isDetailed ? undefined : 1)) {
+  for (const outlook of tellingOutlooks(app).slice(0, isDetailed ? undefined : 1)) {
     const { tone, text } = outlookWords(app, outlook, Date.parse(status.At));
     notes.push({ tone, text: `if ${outlook.Machine} dies: ${text}` });
   }

@@ -24,11 +24,7 @@ export const verb = defineVerb({
     const status = withOnly(names, await fetchStatus(context));
     if (flags.json || flags.format === "json") return printJson(context, status);
     const { env } = context;
-    const options = {
-      width: screenWidth(env),
-      isDetailed: names.length > 0,
-      isTerminal: env.stdout.isTTY,
-    };
+    const options = { width: screenWidth(env), isDetailed: names.length > 0 };
     showLines(env, statusScreen(status, options));
   },
 });
@@ -38,10 +34,6 @@ async function fetchStatus({ client }: VerbContext): Promise<ClusterStatus> {
     return await client.get<ClusterStatus>("/fleet/status");
   } catch (error) {
     if (!(error instanceof ApiError)) throw error;
-    if (error.status === 404) {
-      const text = "this manager's version has no status: use fleet stack ls, or fleet upgrade";
-      throw new FleetError("unimplemented", text);
-    }
     throw await explainWithoutManager(client) ?? error;
   }
 }

@@ -33,7 +33,7 @@ async function status(answer: ClusterStatus, args: string[] = [], more?: FakeEnv
 
 Deno.test("status has a row for each app, its outlook, and the command that helps", async () => {
   assert.equal(
-    (await status(STATUS)).out,
+    (await status({ ...STATUS, JustTakenDown: ["old"] })).out,
     `3 machines: h1, h2, h3
 
 APP   STATE    MACHINE    BACKUP   ADDRESS
@@ -47,12 +47,12 @@ To keep an app ready on another machine: fleet stack standby shop
   assert.deepEqual(JSON.parse((await status(STATUS, ["--json"])).out), STATUS);
 });
 
-Deno.test("only a pipe gets the line about the only machine under each app", async () => {
+Deno.test("neither a pipe nor a terminal gets a line about the only machine", async () => {
   const IfMachineDies = [
     { Machine: "h1", Kind: "stays-down", Obstacle: { Kind: "only-machine" } },
   ] as const;
   const answer = { ...STATUS, Apps: [{ ...SHOP, IfMachineDies }] };
-  assert.match((await status(answer)).out, /if h1 dies/);
+  assert.doesNotMatch((await status(answer)).out, /if h1 dies/);
   assert.doesNotMatch((await status(answer, [], { isTTY: true })).out, /if h1 dies/);
 });
 

@@ -48,7 +48,6 @@ export const verb = defineVerb({
       return print(`This node now ${manager ? "reaches a manager at" : "advertises"} ${Address}.`);
     }
     const others = (await client.get<ApiNode[]>("/nodes")).filter(({ ID }) => ID !== Swarm.NodeID);
-    // Agents of all versions know this route.
     await client.post("/swarm/init", {
       body: {
         ForceNewCluster: true,
@@ -64,7 +63,6 @@ export const verb = defineVerb({
       Spec.Name || Description?.Hostname || ID
     );
     print(`If ${names.join(" or ")} is not ready within a minute, run there:\n`);
-    print(`    fleet address --manager ${shellWord(reached)}\n`);
-    print("A node of version 0.1.0 must leave and join again instead.");
+    print(`    fleet address --manager ${shellWord(reached)}`);
   },
 });

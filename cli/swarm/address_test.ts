@@ -32,8 +32,6 @@ Deno.test("the only manager changes its address and prints how the others find i
 If h2 is not ready within a minute, run there:
 
     fleet address --manager 10.0.0.9:2377
-
-A node of version 0.1.0 must leave and join again instead.
 `,
   );
 });

@@ -8,9 +8,6 @@ const NOTE = '<!-- Do not edit: "deno task commands" writes this page from the h
 /** Has the commands without sub-commands. Each other command has its own page. */
 const SINGLE = "single-commands.md";
 
-const visible = (entries: Entries = {}) =>
-  Object.entries(entries).filter(([, { hidden }]) => !hidden);
-
 async function helpBlock(path: readonly string[]): Promise<string> {
   const { out } = await runFleet([...path, "--help"]);
   return `\`\`\`text\n${out.trimEnd()}\n\`\`\`\n`;
@@ -19,7 +16,7 @@ async function helpBlock(path: readonly string[]): Promise<string> {
 /** A heading and the help of each command, followed by those of its sub-commands. */
 async function sections(entries: Entries, before: readonly string[] = []): Promise<string[]> {
   const found: string[] = [];
-  for (const [name, { verbs = {} }] of visible(entries)) {
+  for (const [name, { verbs = {} }] of Object.entries(entries)) {
     const path = [...before, name];
     found.push(`## fleet ${path.join(" ")}\n`, await helpBlock(path));
     found.push(...await sections(verbs, path));
@@ -33,7 +30,7 @@ const page = (title: string, parts: readonly string[]): string =>
 /** The text of each page, by the name of its file. */
 export async function commandPages(): Promise<Map<string, string>> {
   // The verbs of `fleet swarm` are commands of their own, too.
-  const commands = visible(COMMANDS).filter(([name]) => name !== "swarm")
+  const commands = Object.entries(COMMANDS).filter(([name]) => name !== "swarm")
     .sort(([a], [b]) => a < b ? -1 : 1);
   const pages = new Map<string, string>();
   const single: string[] = [];

@@ -269,6 +269,8 @@ const INFO = {
   },
 };
 
+const EMPTY_LISTS = ["/fleet/stacks", "/fleet/floating", "/containers/json"];
+
 /** Answers read requests with this cluster's objects, and reports success for write requests. */
 export const answerFixture: Answer = (request) => {
   if (request.path === "/fleet/operations") return endedOperation(request.body as OperationRequest);
@@ -276,6 +278,8 @@ export const answerFixture: Answer = (request) => {
     return new Response("OK", { headers: { "Api-Version": "1.51", Swarm: "active/manager" } });
   }
   if (request.path === "/info") return INFO;
+  if (EMPTY_LISTS.includes(request.path)) return [];
+  if (request.path === "/volumes" || request.path === "/fleet/volumes") return { Volumes: [] };
   if (request.path === "/swarm") return SWARM;
   if (request.path === "/swarm/init") return SELF;
   if (request.path === "/swarm/unlockkey") return { UnlockKey: "SWMKEY-1-key" };

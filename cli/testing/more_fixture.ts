@@ -383,12 +383,15 @@ const ROUTES: Readonly<Record<string, unknown>> = {
   "GET /fleet/stacks/none": stackDetails("none"),
   "POST /fleet/stacks/none/deploy": firstDeployment("none"),
   "POST /fleet/stacks/none/down": { Kept: [], Removals: [] },
+  "GET /fleet/problems": { Problems: [], Fine: [] },
+  "GET /fleet/doctor/firewalls": { Problems: [], Unchecked: [] },
   "GET /fleet/rebalance": [],
   "GET /fleet/rebalance/plan": [MOVE],
   "POST /fleet/rebalance": { ID: "r1", Plan: [MOVE], MovesPerMinute: 5 },
   "GET /fleet/info": {
     Tolerance: "2 managers, 1 reachable: no changes until one more is there",
     Managers: 2,
+    Voters: 2,
     ManagersReachable: 1,
   },
 };
@@ -407,6 +410,8 @@ export const answerMore: Answer = (request) => {
   const known = ROUTES[`${method} ${path}`];
   if (known !== undefined) return known;
   if (/^\/fleet\/\w+\/nope\b/.test(path)) return refusal(404, "nope not found");
+  // The command then probes the nodes itself, as for a person who is no administrator.
+  if (path === "/fleet/checkup") return refusal(403, "ask an administrator");
   if (path === "/events") return new Response(`${JSON.stringify(EVENT)}\n`);
   if (path === "/fleet/backup") return new Response(new Uint8Array(2_345));
   if (/^\/fleet\/(self|nodes\/[^/]+)\//.test(path)) return ofNode(path, query);

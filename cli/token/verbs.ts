@@ -4,7 +4,6 @@ export const TOKEN: Entries = {
   create: { summary: "Create a join token that expires", load: () => import("./create.ts") },
   ls: {
     summary: "List expiring join tokens",
-    aliases: ["list"],
     load: () => import("./ls.ts"),
   },
   revoke: { summary: "Revoke tokens", load: () => import("./revoke.ts") },

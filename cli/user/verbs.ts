@@ -2,9 +2,9 @@ import type { Entries } from "../verb.ts";
 
 export const USER: Entries = {
   add: { summary: "Add a person", load: () => import("./add.ts") },
-  ls: { summary: "List people", aliases: ["list"], load: () => import("./ls.ts") },
+  ls: { summary: "List people", load: () => import("./ls.ts") },
   set: { summary: "Change a person's role or stacks", load: () => import("./set.ts") },
-  rm: { summary: "Remove people", aliases: ["remove"], load: () => import("./rm.ts") },
+  rm: { summary: "Remove people", load: () => import("./rm.ts") },
   password: { summary: "Set a person's password", load: () => import("./password.ts") },
   "reset-factor": {
     summary: "Remove a person's second factor",
@@ -17,21 +17,18 @@ export const USER: Entries = {
         summary: "Create a token that expires",
         load: () => import("./token/create.ts"),
       },
-      ls: { summary: "List tokens", aliases: ["list"], load: () => import("./token/ls.ts") },
+      ls: { summary: "List tokens", load: () => import("./token/ls.ts") },
       rm: {
         summary: "Remove tokens",
-        aliases: ["remove"],
         load: () => import("./token/rm.ts"),
       },
     },
   },
   session: {
     summary: "Manage logins to the dashboard",
-    aliases: ["sessions"],
     verbs: {
       ls: {
         summary: "List sessions",
-        aliases: ["list"],
         load: () => import("./session/ls.ts"),
       },
       end: { summary: "Log people out", load: () => import("./session/end.ts") },
@@ -44,7 +41,6 @@ export const USER: Entries = {
       show: { summary: "Show the provider", load: () => import("./sign_on/show.ts") },
       rm: {
         summary: "Remove the provider",
-        aliases: ["remove"],
         load: () => import("./sign_on/rm.ts"),
       },
     },

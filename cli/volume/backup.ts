@@ -11,8 +11,8 @@ import { volumeJob } from "../jobs/data_jobs.ts";
 
 interface Started {
   readonly ID: string;
-  /** All volumes and folders of the backup. Older managers do not name them. */
-  readonly Names?: readonly string[];
+  /** All volumes and folders of the backup. */
+  readonly Names: readonly string[];
 }
 
 export const verb = defineVerb({
@@ -46,7 +46,7 @@ export const verb = defineVerb({
       if (included.has(name)) continue;
       try {
         const before = detach ? [] : await tasksBefore(context);
-        const { ID, Names = [] } = await client.post<Started>(`${path(name)}/backup`, { body });
+        const { ID, Names } = await client.post<Started>(`${path(name)}/backup`, { body });
         // The job has a volume with `o=bind` under its folder's name.
         const names = Names.length > 0 && !Names.includes(name)
           ? Names
@@ -56,7 +56,7 @@ export const verb = defineVerb({
           print(names.join("\n"));
           continue;
         }
-        const missing = await report(context, ID, names);
+        const missing = await report(context, ID, names[0]!);
         await untilRunningAfterBackup(context, before, names);
         checkWhole(name, missing);
       } catch (error) {
@@ -69,24 +69,22 @@ export const verb = defineVerb({
 });
 
 /**
- * Prints a line for each snapshot of a backup. An old node makes a snapshot of each volume.
+ * Waits for the backup of the volume `name`, and prints its result.
  * @returns the parts that the backup lacks
  */
 async function report(
   context: VerbContext,
   id: string,
-  names: readonly string[],
+  name: string,
 ): Promise<BackupGaps["Missing"]> {
-  for (const name of names) {
-    const done = await followJob(context, volumeJob(context, name, id, "backup"));
-    const { Snapshot = "", Bytes = 0, Added = 0, PauseMs = 0, Note, Names } = done;
-    context.print(
-      `Backed up ${Names?.join(", ") ?? name} as ${Snapshot}: ${bytesText(Bytes)}, of which ${
-        bytesText(Added)
-      } were new; pause of ${(PauseMs / 1000).toFixed(1)} s`,
-    );
-    for (const text of gapWarnings(done)) context.warn(text);
-    if (Note !== undefined) context.warn(`warning: ${Note}`);
-    if (Names || done.Missing) return done.Missing;
-  }
+  const done = await followJob(context, volumeJob(context, name, id, "backup"));
+  const { Snapshot = "", Bytes = 0, Added = 0, PauseMs = 0, Note, Names = [name] } = done;
+  context.print(
+    `Backed up ${Names.join(", ")} as ${Snapshot}: ${bytesText(Bytes)}, of which ${
+      bytesText(Added)
+    } were new; pause of ${(PauseMs / 1000).toFixed(1)} s`,
+  );
+  for (const text of gapWarnings(done)) context.warn(text);
+  if (Note !== undefined) context.warn(`warning: ${Note}`);
+  return done.Missing;
 }

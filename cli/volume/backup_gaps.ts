@@ -42,7 +42,7 @@ export function withNotes(shape: ListShape, rows: readonly { readonly Note: stri
     : { ...shape, columns: columns.filter((one) => one !== "Note") };
 }
 
-/** The warnings about a backup's result. Managers of 0.3.0 give only the names `Elsewhere`. */
+/** The warnings about a backup's result. One without `Uncovered` has only the names `Elsewhere`. */
 export function gapWarnings(
   { Uncovered, Lost = [], Missing = [], Elsewhere = [], PauseMs }: BackupGaps & {
     readonly Elsewhere?: readonly string[];

@@ -114,7 +114,7 @@ const answer: Answer = (request) => {
   }
   if (what === undefined && name !== undefined) return DONE;
   if (what === "backup" || what === "restore" || what === "check") {
-    return { ID: `job-${what}`, Snapshot: SNAPSHOT };
+    return { ID: `job-${what}`, Snapshot: SNAPSHOT, Names: [name] };
   }
   if (name !== undefined || path.startsWith("/fleet/repository")) {
     return new Response(null, { status: 204 });

@@ -1,4 +1,4 @@
-import { FleetError, kindOf } from "@/src/base/errors.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import type { ListedVolume } from "@/src/features/volumes/inventory/volume_list.model.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
 import { confirm } from "../confirm.ts";
@@ -12,8 +12,13 @@ import {
 } from "@/src/features/volumes/set_aside/aside_volume.model.ts";
 
 interface Pruned {
-  /** Older managers leave it out. */
-  readonly Deleted?: readonly AsideVolume[];
+  readonly Deleted: readonly AsideVolume[];
+  readonly Problems: readonly string[];
+}
+
+interface Listed {
+  readonly Aside: readonly AsideVolume[];
+  readonly Volumes: readonly ListedVolume[];
   readonly Problems: readonly string[];
 }
 
@@ -35,15 +40,13 @@ export const verb = defineVerb({
       )
       .examples("fleet volume prune", "fleet volume prune db_data@2026-11-20T09:30:00.000Z"),
   async run({ client, env, print, warn }, given, { node, yes }) {
-    const listed = await client.get<Pruned & { Aside: AsideVolume[]; Volumes?: ListedVolume[] }>(
-      "/fleet/volumes",
-    );
+    const listed = await client.get<Listed>("/fleet/volumes");
     for (const problem of listed.Problems) warn(problem);
     // A volume with `o=bind` is set aside under its folder's name.
     const names = given.map((name) =>
       listed.Aside.some((row) => isCalled(row, name))
         ? name
-        : listed.Volumes?.find(({ Aliases }) => Aliases?.includes(name))?.Name ?? name
+        : listed.Volumes.find(({ Aliases }) => Aliases?.includes(name))?.Name ?? name
     );
     const chosen = choose(listed.Aside, { names, node }, warn);
     if (chosen.length === 0) {
@@ -56,16 +59,12 @@ export const verb = defineVerb({
     });
     await confirm(env, `This deletes for good:\n${lines.join("")}Continue?`, yes);
     const body = { Aside: chosen.map(({ ID, Node }) => ({ ID, Node, Named: names.includes(ID) })) };
-    const { Deleted, Problems } = await client.post<Pruned>("/fleet/volumes/prune-listed", { body })
-      .catch((error: unknown) => {
-        if (kindOf(error) !== "not-found") throw error;
-        if (names.length === 0) return client.post<Pruned>("/fleet/volumes/prune");
-        throw new FleetError("invalid", "this manager cannot prune by name: upgrade the node");
-      });
-    if (!Deleted && Problems.length === 0) print("Removed what was set aside");
-    for (const row of Deleted ?? []) print(`Deleted ${title(row)}`);
+    const { Deleted, Problems } = await client.post<Pruned>("/fleet/volumes/prune-listed", {
+      body,
+    });
+    for (const row of Deleted) print(`Deleted ${title(row)}`);
     const left = chosen.filter(({ ID, Node }) =>
-      Deleted?.every((row) => row.ID !== ID || row.Node !== Node)
+      Deleted.every((row) => row.ID !== ID || row.Node !== Node)
     );
     for (const row of left) warn(`${title(row)} was not deleted: see fleet volume ls`);
     for (const problem of Problems) warn(problem);

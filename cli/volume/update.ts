@@ -23,8 +23,7 @@ export const verb = defineVerb({
           "--failover <duration>",
           "Fail over to the copy when the node has been lost for this long (default 10m, at least 30s; needs 3 nodes); 0 waits for use-copy",
           parseNonNegativeDuration,
-        )
-        .formerly("--take-over <duration>"),
+        ),
     )
       .addHelpText(
         "after",

@@ -299,7 +299,7 @@ Deno.test("the dashboard shows apps truthfully, at every width", async (t) => {
       await see(
         ".problems li:has-text('is partly down'), .problems li:has-text('are partly down')",
       );
-      await openLoaded(page, world, "#/?filter=shop_web");
+      await openLoaded(page, world, "#/topology?filter=shop_web");
       await see("[data-node=h3] .box.tone-bad:has-text('machine is down')");
       assert.equal(await page.locator(".box").count(), 3);
     });

@@ -16,7 +16,7 @@ export async function draftImages(
 ): Promise<void> {
   const { withImage } = await import("@/src/core/stack/write/with_image.ts");
   const [key, path] = [draftKeyOf(stack, ""), `/api/fleet/stacks/${stack}/versions/${after}`];
-  const draft = readDraft(sessionStorage, key, after) ??
+  const draft = readDraft(sessionStorage, key) ??
     { text: (await getJson<{ File: string }>(path)).File, after };
   let { text } = draft;
   let { Variables, Files } = draft.project ?? await getJson<StackProject>(`${path}/project`);

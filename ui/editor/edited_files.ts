@@ -13,7 +13,7 @@ const NO_PROJECT: StackProject = { Variables: [], Files: [] };
 export function useEditedFiles(stack: string | undefined, version: string, newest: number) {
   // Store the typed text in the browser, so that it is still there if the user has to log in again.
   const draftKey = draftKeyOf(stack ?? "", version);
-  const [draft] = useState(() => readDraft(sessionStorage, draftKey, newest));
+  const [draft] = useState(() => readDraft(sessionStorage, draftKey));
   /** The newest version of the stack that the user has seen; 0 if there was none. */
   const openedAt = useRef(draft?.after ?? newest);
   const [text, setText] = useState<string | undefined>(

@@ -91,7 +91,7 @@ async function addToFile({ name, stack }: ServiceRow, domain: string, kept: Stac
   const { Version: after, Overrides = [] } = kept;
   const [key, service] = [draftKeyOf(stack, ""), name.slice(stack.length + 1)];
   const path = `/api/fleet/stacks/${stack}/versions/${after}`;
-  const draft = readDraft(sessionStorage, key, after) ??
+  const draft = readDraft(sessionStorage, key) ??
     { text: (await getJson<{ File: string }>(path)).File, after };
   const project = draft.project ??
     (Overrides.length > 0 ? await getJson<StackProject>(`${path}/project`) : undefined);

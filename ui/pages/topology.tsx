@@ -51,7 +51,7 @@ interface Filter {
 /**
  * Parses a filter: `web` matches part of a service's or node's name; `app:shop`, `machine:h1`,
  * `service:web` and `state:failed` match one field; `label:zone=a` matches labels of nodes and
- * services. Older links have `stack:` and `node:`.
+ * services.
  */
 function makeFilter(text: string, store: Store, labels: ServiceLabels): Filter {
   const words = text.toLowerCase().split(/\s+/).filter(Boolean);
@@ -63,8 +63,8 @@ function makeFilter(text: string, store: Store, labels: ServiceLabels): Filter {
     const service = store.tables.service.get(task.service);
     const node = store.tables.node.get(task.node);
     if (key === "service") return has(task.serviceName, value!);
-    if (key === "app" || key === "stack") return has(service?.stack ?? "", value!);
-    if (key === "machine" || key === "node") return has(node?.name ?? "", value!);
+    if (key === "app") return has(service?.stack ?? "", value!);
+    if (key === "machine") return has(node?.name ?? "", value!);
     if (key === "state") return has(task.state, value!);
     if (key === "label") {
       const ofService = labels.get(task.service) ?? service?.labels;
@@ -73,7 +73,7 @@ function makeFilter(text: string, store: Store, labels: ServiceLabels): Filter {
     return has(task.serviceName, word) || has(node?.name ?? "", word);
   };
   const ofNode = (node: NodeRow): boolean =>
-    words.every((word) => has(node.name, /^(?:machine|node):(.*)/.exec(word)?.[1] ?? ""));
+    words.every((word) => has(node.name, /^machine:(.*)/.exec(word)?.[1] ?? ""));
   return {
     tasks: (task) => isShown(task) && words.every((word) => ofTask(task, word)),
     nodes: ofNode,

@@ -12,8 +12,6 @@ import { Dialog } from "./basics.tsx";
 
 /** The page shows these kinds of jobs in more detail. */
 const DETAILED: readonly ListedJob["Kind"][] = ["deployment", "update", "rollback"];
-/** Links of 0.3.0 have the last two. */
-const PAGES = ["cancel", "cancel-job", "cancel-update"];
 
 function effectOfCancel({ Cancel, ...job }: ListedJob): string {
   if ("Refusal" in Cancel) return `continues: ${Cancel.Refusal}`;
@@ -44,7 +42,7 @@ export function StackJobs({ name, asked }: { name: string; asked: string }) {
           )}
         </p>
       ))}
-      {PAGES.includes(asked) && mayDeploy(name) && (
+      {asked === "cancel" && mayDeploy(name) && (
         <Dialog
           title={`Stop the work on ${name}`}
           confirm="Stop"

@@ -17,7 +17,7 @@ import { usageOf } from "./usage.ts";
 import { fleetRoutes } from "../routes/fleet_routes.ts";
 import { narrowedBackend } from "../sight/limits.ts";
 import type { UiOptions } from "./ui_options.ts";
-import { forwardToApi, planBareText, userOf } from "./forwarded_api.ts";
+import { forwardToApi, userOf } from "./forwarded_api.ts";
 import { downloadRoutes } from "./downloads.ts";
 import { checkLive } from "./rights.ts";
 import { pageRoutes } from "./page_routes.ts";
@@ -46,9 +46,8 @@ export function createUi(options: UiOptions): {
   });
   downloadRoutes(app, clock, () => newText(16));
   feedRoutes(app, options, feed, limited);
-  newerImageRoutes(app, options);
+  newerImageRoute(app, options);
   usageRoutes(app, backend);
-  app.post("/live/stacks/:name/plan", (c) => planBareText(c, options, routes, c.req.param("name")));
   socketRoutes(app, options);
   app.get("/live/elsewhere", async (c) => c.json(await linksElsewhere(c, others)));
   app.all("/api/*", (c) => forwardToApi(c, options, routes));
@@ -128,17 +127,13 @@ function feedRoutes(
   });
 }
 
-function newerImageRoutes(app: Hono<Variables>, { backend, features }: UiOptions): void {
-  const newer = async (c: Context<Variables>) =>
-    (await backendOf(c, backend).read((view) =>
+function newerImageRoute(app: Hono<Variables>, { backend, features }: UiOptions): void {
+  app.get("/live/newer/:service", async (c) => {
+    const { value: images } = await backendOf(c, backend).read((view) =>
       new Map(features.flatMap((feature) => [...feature.newerImages?.(view) ?? []]))
-    )).value;
-  // For pages of 0.2.0.
-  app.get("/live/newer", async (c) => c.json([...(await newer(c)).keys()]));
-  app.get(
-    "/live/newer/:service",
-    async (c) => c.json({ image: (await newer(c)).get(c.req.param("service")) }),
-  );
+    );
+    return c.json({ image: images.get(c.req.param("service")) });
+  });
 }
 
 function usageRoutes(app: Hono<Variables>, backend: Backend): void {
@@ -189,9 +184,6 @@ async function linksElsewhere(c: Context<Variables>, others: OtherDashboards) {
   const { role, user, person, csrf, expiresAtMs: untilMs } = c.get("session");
   const key = await hashOf(csrf);
   const login = person
-    // Send the special role `account`, which older managers do not know and therefore reject.
-    // With an ordinary role, an older manager would accept the request but ignore the account's
-    // restrictions.
     ? { role: "account" as const, account: person.id, session: person.session ?? "" }
     : { role };
   return await others.links({ ...login, user, key, untilMs }, c.req.raw.signal);

@@ -296,7 +296,7 @@ Deno.test("a node's answer never becomes a page or script of the dashboard", asy
 Deno.test("the agent does not hold long requests, logged in or not", async () => {
   const { fetch, logIn, close } = setUp();
   const { headers } = await logIn("operator");
-  for (const [path, maxMib] of [["/session", 4], ["/live/stacks/shop/plan", 73]] as const) {
+  for (const [path, maxMib] of [["/session", 4], ["/api/services/web/update", 73]] as const) {
     let sent = 0;
     const body = new ReadableStream<Uint8Array>({
       pull(out) {

@@ -16,7 +16,7 @@ import { withoutFolder } from "../folder_segment.ts";
 import { OUTPUT_LIMITS, type ShownValues } from "../../model/access/shown_values.ts";
 import { VALUES_HEADER } from "../sight/values.ts";
 import { malformedPath } from "../front/front_request.ts";
-import { MAX_BODY_BYTES, maxBodyBytes } from "../body_limits.ts";
+import { maxBodyBytes } from "../body_limits.ts";
 import type { UiOptions } from "./ui_options.ts";
 import type { Route } from "../routes/route.ts";
 
@@ -101,30 +101,6 @@ function browserResponse(c: Context<Variables>, clock: Clock, response: Response
     ? standingStream(clock, c.get("isStanding"), response.body)
     : response.body;
   return new Response(body, { status: response.status, headers });
-}
-
-/** Plans a deployment for the pages of 0.2.0, which send the bare text. */
-export async function planBareText(
-  c: Context<Variables>,
-  options: UiOptions,
-  routes: readonly Route[],
-  stack: string,
-): Promise<Response> {
-  const session = c.get("session");
-  const path = `/fleet/stacks/${encodeURIComponent(stack)}/plan`;
-  checkForwarded(routes, session, "POST", path);
-  const body = JSON.stringify({
-    File: await personsBody(c.req.raw, MAX_BODY_BYTES),
-    Prune: c.req.query("prune") === "1",
-    From: Number(c.req.query("from")) || undefined,
-  });
-  const init = { method: "POST", body, headers: { "content-type": "application/json" } };
-  const answer = await options.api(userOf(session), session.person)(
-    new Request(`http://fleet${path}`, init),
-  );
-  if (!answer.ok) return answer;
-  const { Lines: lines, Notes: notes, Missing: missing } = await answer.json();
-  return c.json({ lines, notes, missing });
 }
 
 /** Returns the name under which the audit log records the session's user. */

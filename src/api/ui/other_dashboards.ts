@@ -84,8 +84,7 @@ export class OtherDashboards {
       );
       return { name, url: webAddress(url) };
     }));
-    // Leave out managers without a dashboard, and managers of older versions: both refuse the
-    // request.
+    // A manager without a dashboard refuses the request.
     const found = answers.flatMap((it) =>
       it.status === "fulfilled" && it.value.url ? it.value : []
     );

@@ -42,7 +42,6 @@ const NARROWED_LIVE_ROUTES = [
   "GET /live/snapshot",
   "GET /live/stream",
   "GET /live/history/:service",
-  "GET /live/newer",
   "GET /live/newer/:service",
   "GET /live/day/service/:id",
   "GET /live/usage/:node",

@@ -136,9 +136,9 @@ export function mayPass(
   method: string,
   path: string,
 ): boolean {
-  const levels = ["read-only", "operator", "account"];
+  const ranks = ["read-only", "operator", "account"];
   const isDeclared = routes.some((route) =>
-    route.dashboard && levels.indexOf(route.dashboard) <= levels.indexOf(role) &&
+    route.dashboard && ranks.indexOf(route.dashboard) <= ranks.indexOf(role) &&
     route.method === method && fitsPath(route.path.replace("{.+}", ""), path)
   );
   if (isDeclared) return true;

@@ -149,7 +149,7 @@ Deno.test("accounts have the same rights over TCP, on workers and on all manager
         const failures: string[] = [];
         for (
           const args of [
-            ...[["list"], ["info"], ["stack", "ls"], ["node", "ls"], ["service", "ps", "s1"]],
+            ...[["ps"], ["info"], ["stack", "ls"], ["node", "ls"], ["service", "ps", "s1"]],
             ...[["service", "inspect", "s1"], ["service", "logs", "s1"], [
               "events",
               "--until",

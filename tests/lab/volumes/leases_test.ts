@@ -37,7 +37,7 @@ async function startWriter(lab: FleetLab) {
   await lab.converged("db", 1);
   const [home, other] = await hostsOf(lab) === "h2" ? ["h2", "h3"] : ["h3", "h2"] as const;
   const volume = () => lab.get<Volume>("h1", "/fleet/volumes/rows");
-  await lab.fleet("h1", "volume", "update", "--copies", "2", "--take-over", "30s", "rows");
+  await lab.fleet("h1", "volume", "update", "--copies", "2", "--failover", "30s", "rows");
   const renewal = `${lab.host(home).layout.dataDir}/lease-renewal`;
   await until("a copy and a lease exist", async () => {
     await Deno.stat(renewal);

@@ -269,7 +269,7 @@ function toldBy(
   { published, protocol, service }: PublishedPort,
 ) {
   const { Problem, Problems = [], Scopes } = Description?.Overlay ?? {};
-  // A node below the floor may send no scopes. Each of its problems can then affect every port.
+  // A problem without a scope can affect every port.
   const wholeNode: ProblemScope = { Kind: "node" };
   const problems = Problems.map((sentence, i) => ({
     sentence,

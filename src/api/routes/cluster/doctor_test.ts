@@ -9,8 +9,8 @@ type Row = { Service: string; State: string; OK: boolean; Reason: string; Routin
 
 /**
  * Runs the port check on a cluster of one node. The node reports `problems`, and the cluster has
- * `services`. `probed` sets the result of every connection attempt. Without `Scopes`, the node is
- * older than 0.3.0.
+ * `services`. `probed` sets the result of every connection attempt. Without `Scopes`, each problem
+ * is one of the whole node.
  */
 async function ask(
   problems: string[],

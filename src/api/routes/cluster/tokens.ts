@@ -5,7 +5,6 @@ import { clusterOf } from "../../../model/view.ts";
 import { filtersOf, labelMatches, passes } from "../query.ts";
 import { read } from "../read.ts";
 import { type Route, route } from "../route.ts";
-import { checkMeshLabel } from "../../../core/control/node_mesh.ts";
 import { JoinRequest } from "../../backend.ts";
 
 const CreateBody = obj({
@@ -43,8 +42,6 @@ export const tokenRoutes: readonly Route[] = [
       if (Role !== "worker" && Role !== "manager") {
         throw new FleetError("invalid", `role "${Role}" is neither worker nor manager`);
       }
-      // An older leader would store the label unchecked.
-      checkMeshLabel(NodeLabels);
       const { id, token } = await backend.call("token.create", {
         role: Role,
         labels: NodeLabels,

@@ -64,7 +64,7 @@ export function askedSettings(
   return Object.fromEntries(fields.map((field) => [field, asked[field]]));
 }
 
-/** Up to 0.5.0, fleet kept no record. Its name servers are the first one and the other gateways. */
+/** In a container without the record, fleet's name servers are the first one and the other gateways. */
 function settingsWithoutRecord(
   { Dns }: ChangedSettings,
   labels: Labels,

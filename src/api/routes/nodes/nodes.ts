@@ -9,7 +9,6 @@ import type { ManagerState } from "../../../model/cluster/manager_state.ts";
 import { nodeJson } from "../../../core/projection/node.ts";
 import { lookUp, objectOf } from "../lookup.ts";
 import { bodyOf, filtersOf, labelMatches, looseBoolean, passes, versionOf } from "../query.ts";
-import { checkMeshLabel } from "../../../core/control/node_mesh.ts";
 
 /**
  * Answers with one or more nodes. If the managers have no quorum, the stored states of other nodes
@@ -112,8 +111,6 @@ export function nodeRoutes(app: Hono, backend: Backend): void {
     const node = await objectOf(c, backend, "node");
     // A newer version can have another role or availability. The leader refuses an older version.
     const spec = wholeSpec(body, version <= node.Version.Index ? node.Spec : undefined);
-    // An older leader would store the label unchecked.
-    checkMeshLabel(spec.Labels, node);
     await backend.call("node.update", { id: node.ID, version, spec }, c.req.raw.signal);
     return c.body(null, 200);
   });

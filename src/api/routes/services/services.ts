@@ -141,9 +141,7 @@ async function updateService(c: Context, backend: Backend, engine: EngineFetch):
   const next = isDeployment ? keepStopped(spec, service.Spec) : spec;
   if (isDeployment) warnings.push(...stopWarnings(next));
   const whole = withStoredValues(next, service.Spec);
-  if (rollback !== "previous") {
-    checkNoneHidden(whole);
-  }
+  if (rollback !== "previous") checkNoneHidden(whole);
   const access = await watchAccess(backend, [service.Spec.Name ?? ""], c.req.raw.signal);
   const updated = await backend.call("service.update", {
     id: service.ID,
