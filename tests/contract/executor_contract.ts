@@ -193,7 +193,7 @@ export class ExecutorContract {
           const run = drive(task(other));
           await run.to("rejected");
           const error = run.status.Err ?? "";
-          for (const part of [`volume ${Source} on node `, "o=size=1m,mode=700", "new name"]) {
+          for (const part of [`volume ${Source} on node `, "another value of o", "new name"]) {
             assert.ok(error.includes(part), `${part} in: ${error}`);
           }
         }

@@ -1,6 +1,7 @@
 /** The one way from a container's output into a message. */
 import { MAX_HOOK_OUTPUT } from "../../model/calls/bounded_reports.ts";
 import type { Hook } from "../../model/containers/container_settings.ts";
+import type { ContainerSpec } from "../../model/containers/container_spec.ts";
 import { secretValues, secretWords, shownText } from "../../model/containers/container_text.ts";
 import type { Inspection } from "./inspection.ts";
 import { LABEL } from "./labels.ts";
@@ -99,3 +100,7 @@ export const engineSentence = (config: Inspection["Config"], error: string): str
     maxChars: MAX_ERROR_CHARS,
   }) ||
   "the engine's error is hidden, because the container has too many secret variables";
+
+/** Like {@link engineSentence}, for a task whose container may not exist yet. */
+export const refusalSentence = (spec: ContainerSpec, error: string): string =>
+  engineSentence({ ...spec, Entrypoint: spec.Command ?? null, Cmd: spec.Args ?? null }, error);

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { unhealthySentence } from "./container_text.ts";
+import { refusalSentence, unhealthySentence } from "./container_text.ts";
 import type { Inspection } from "./inspection.ts";
 
 const sentenceFor = (Output: string) =>
@@ -24,4 +24,15 @@ Deno.test("a long output of a health check shows its last whole lines", () => {
   const trace = "  at connect (/app/node_modules/db/lib/client.js:10:3)\n".repeat(20);
   assert.match(sentenceFor(`${trace}Error: refused`), /^unhealthy container: at .*Error: refused$/);
   assert.match(sentenceFor("the cause " + "word ".repeat(99)), /: the cause (word )+word…$/);
+});
+
+Deno.test("the engine's refusal of a task quotes no password of its command or its share", () => {
+  const line = "redis-server --requirepass hunter";
+  for (const spec of [{ Args: [line] }, { Command: [line] }]) {
+    assert.equal(
+      refusalSentence(spec, `exec: "${line}": executable file not found`),
+      'exec: "redis-server --requirepass (hidden)": executable file not found',
+    );
+  }
+  assert.doesNotMatch(refusalSentence({}, "mount //nas, data: user=ann,pass=hunter"), /hunter/);
 });

@@ -5,7 +5,7 @@ import { isFolder, writtenSources } from "../../model/data/task_data.ts";
 import { type Task, taskName } from "../../model/tasks/task.ts";
 import { anonymousVolumes, claimVolumes, spareFromPrune } from "./anonymous_volumes.ts";
 import type { ContainerParts } from "./container_parts.ts";
-import { engineSentence } from "./container_text.ts";
+import { refusalSentence } from "./container_text.ts";
 import { EngineError, engineGet } from "./engine.ts";
 import type { Inspection } from "./inspection.ts";
 import { LABEL } from "./labels.ts";
@@ -176,7 +176,7 @@ export class TaskContainer {
         throw new TemporaryError(error.message);
       }
       if (error instanceof EngineError) {
-        error.message = engineSentence(this.task.Spec.ContainerSpec ?? {}, error.message);
+        error.message = refusalSentence(this.task.Spec.ContainerSpec ?? {}, error.message);
       }
       throw error;
     }

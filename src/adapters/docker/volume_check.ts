@@ -1,4 +1,5 @@
 import { PLAIN_VOLUMES_LABEL, plainVolumes } from "../../model/data/plain_volumes.ts";
+import { optionHoldsValue } from "../../model/access/spec_values.ts";
 import type { Task } from "../../model/tasks/task.ts";
 import { type EngineApi, engineFind } from "./engine.ts";
 import { PROJECT_LABEL } from "../../model/stacks/compose_labels.ts";
@@ -100,8 +101,14 @@ function differenceOf({ VolumeOptions }: WantedMount, volume: VolumeSettings): s
   if (driver !== LOCAL && Object.keys(has).length === 0) return undefined;
   const differences = [...new Set([...Object.keys(has), ...Object.keys(Options)])].sort()
     .filter((key) => normal(has[key]) !== normal(Options[key]))
-    .map((key) => `${key}=${has[key] ?? ""}, not ${key}=${Options[key] ?? ""}`);
+    .map((key) => optionDifference(key, has[key], Options[key]));
   return differences.length === 0 ? undefined : differences.join("; ");
+}
+
+/** Every viewer reads a task's error, and the options of a network share have its password. */
+function optionDifference(option: string, found = "", wanted = ""): string {
+  if (optionHoldsValue(option)) return `another value of ${option}`;
+  return `${option}=${found}, not ${option}=${wanted}`;
 }
 
 /** Sorts a comma-separated list of mount options, because their order has no meaning. */

@@ -47,3 +47,12 @@ Deno.test("a volume that a deployer added is refused if another project of Compo
   await check(undefined, of("shop"), mark);
   await check(undefined, of("shop_eu"), STACK);
 });
+
+Deno.test("the refusal of other options shows only the values that everybody may see", async () => {
+  const wanted = { device: "//nas/new", o: "username=ann,password=new-word" };
+  const Options = { device: "//nas/old", o: "username=ann,password=old-word" };
+  await rejects(
+    check({ DriverConfig: { Options: wanted } }, { Driver: "local", Options }),
+    /other options \(device=\/\/nas\/old, not device=\/\/nas\/new; another value of o\): /,
+  );
+});

@@ -36,6 +36,9 @@ export function holdsValue(label: string): boolean {
   return knownLabel(label) ? OWN_WITH_VALUES.test(label) : !DOCKERS_LABELS.test(label);
 }
 
+/** The same for an option of a driver. */
+export const optionHoldsValue = (option: string): boolean => !PLAIN_OPTIONS.includes(option);
+
 export function changeSpecValues(spec: ServiceSpec, change: ChangeValue): ServiceSpec {
   const { Labels, TaskTemplate } = spec;
   return {
@@ -126,7 +129,7 @@ function changeOptions(driver: Driver, kind: string, change: ChangeValue): Drive
   const Options = mapValues(
     driver.Options,
     (value, key) =>
-      PLAIN_OPTIONS.includes(key) ? value : String(change(value, { name: `${kind} ${key}` })),
+      optionHoldsValue(key) ? String(change(value, { name: `${kind} ${key}` })) : value,
   );
   return { ...driver, Options };
 }

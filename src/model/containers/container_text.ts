@@ -24,7 +24,7 @@ const PASSWORDS = [
   // A user name of this length is a token.
   /:\/\/([^\s/:@]{16,256})@/dg,
   /:(?!\/\/)([^\s:]{1,256})@(?:tcp|unix)\(/dg,
-  /(?:password|passwd|pwd|secret|token|api_?key) ?= ?["']?([^\s;&"']{1,256})/dgi,
+  /(?:password|passwd|\bpass|pwd|secret|token|api_?key) ?= ?["']?([^\s;&"']{1,256})/dgi,
   /(?:password|passwd|pwd|secret|token|api_?key)(?: ?=|["']:) ?["']([^"'\n]{1,256})["']/dgi,
 ];
 /**
