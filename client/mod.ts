@@ -29,7 +29,6 @@ export interface RequestOptions {
 
 interface CallOptions extends RequestOptions {
   readonly params?: Readonly<Record<string, string>>;
-  readonly passphrase?: string;
 }
 
 /** Thrown when the API responds with a status other than 2xx. */
@@ -137,7 +136,7 @@ export class FleetClient {
     return (text === "" ? undefined : JSON.parse(text)) as T;
   }
 
-  /** Calls a route under `/fleet`, with typed input and answer. @throws FleetApiError */
+  /** Calls a public route under `/fleet`, with typed input and answer. @throws FleetApiError */
   async call<R extends keyof FleetRoutes>(
     route: R,
     input: FleetRoutes[R]["input"] & { readonly signal?: AbortSignal },
@@ -149,11 +148,11 @@ export class FleetClient {
       if (!value) throw new TypeError(`${route} needs params.${name}`);
       return encodeURIComponent(value);
     });
-    return await answerOf(await this.#send(method, path, options)) as FleetRoutes[R]["answer"];
+    return await this.request(method, path, options);
   }
 
-  async #send(method: string, path: string, options: CallOptions): Promise<IncomingMessage> {
-    const { body: given, passphrase } = options;
+  async #send(method: string, path: string, options: RequestOptions): Promise<IncomingMessage> {
+    const { body: given } = options;
     const isFile = given instanceof Uint8Array;
     const encoder = new TextEncoder();
     const body = isFile
@@ -172,9 +171,6 @@ export class FleetClient {
             "content-type": isFile ? "application/octet-stream" : "application/json",
             "content-length": body.length,
           }),
-        ...(passphrase
-          ? { "fleet-passphrase": btoa(String.fromCharCode(...encoder.encode(passphrase))) }
-          : {}),
       },
       ...(options.signal ? { signal: options.signal } : {}),
     };
@@ -206,18 +202,6 @@ async function textOf(response: IncomingMessage): Promise<string> {
   let text = "";
   for await (const chunk of response) text += String(chunk);
   return text;
-}
-
-async function answerOf(response: IncomingMessage): Promise<unknown> {
-  const type = response.headers["content-type"] ?? "";
-  if (type === "application/octet-stream") {
-    const chunks: Uint8Array<ArrayBuffer>[] = [];
-    for await (const chunk of response) chunks.push(chunk);
-    return new Uint8Array(await new Blob(chunks).arrayBuffer());
-  }
-  const text = await textOf(response);
-  if (text === "") return undefined;
-  return type.startsWith("application/json") ? JSON.parse(text) : text;
 }
 
 function messageIn(text: string): string {

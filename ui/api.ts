@@ -1,6 +1,7 @@
 import { withoutRpcCode } from "@/src/base/rpc_code.ts";
 import { globMatcher } from "@/src/base/glob.ts";
 import type { Role } from "@/src/model/access/roles.ts";
+import { WHOLE_ANSWER_HEADER } from "@/src/model/whole_answer.ts";
 
 /** The current browser session, as fleet's API returns it. */
 export interface Session {
@@ -195,7 +196,7 @@ export async function getJson<T>(path: string, signal?: AbortSignal): Promise<T>
 export async function get(path: string, signal?: AbortSignal): Promise<Response> {
   const response = await fetch(path, {
     credentials: "same-origin",
-    headers: proof(),
+    headers: { [WHOLE_ANSWER_HEADER]: "true", ...proof() },
     ...(signal ? { signal } : {}),
   });
   if (!response.ok) throw await failureOf(response);

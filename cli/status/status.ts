@@ -1,6 +1,7 @@
 import { FleetError } from "@/src/base/errors.ts";
 import { ApiError } from "@/src/client/client.ts";
 import type { ClusterStatus } from "@/src/features/stacks/status/app_status.model.ts";
+import { publicStatus } from "@/src/features/stacks/status/public_status.model.ts";
 import { addJsonFlag, printJson } from "../json_flag.ts";
 import { orDidYouMean } from "../nearest.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
@@ -22,7 +23,7 @@ export const verb = defineVerb({
       .examples("fleet status", "fleet status shop", "fleet status --json"),
   async run(context, names, flags) {
     const status = withOnly(names, await fetchStatus(context));
-    if (flags.json || flags.format === "json") return printJson(context, status);
+    if (flags.json || flags.format === "json") return printJson(context, publicStatus(status));
     const { env } = context;
     const options = { width: screenWidth(env), isDetailed: names.length > 0 };
     showLines(env, statusScreen(status, options));

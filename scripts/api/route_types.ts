@@ -1,4 +1,4 @@
-/** Asks the TypeScript compiler for the types of the declared routes. */
+/** Asks the TypeScript compiler for the types of the public routes. */
 import ts from "typescript";
 import { fileURLToPath } from "node:url";
 
@@ -15,11 +15,6 @@ export interface Schema {
 
 export interface RouteTypes {
   readonly query: Record<string, Schema>;
-  /** The query parameters without a default. */
-  readonly required: string[];
-  readonly body: Schema | undefined;
-  readonly status: number;
-  readonly format: "json" | "text" | "bytes" | "none";
   readonly answer: Schema;
 }
 
@@ -82,15 +77,6 @@ function schemaOf(checker: ts.TypeChecker, whole: ts.Type): Schema {
   );
 }
 
-/** All values of a string literal, or of a template whose parts are unions of literals. */
-function textsOf(checker: ts.TypeChecker, node: ts.Node): string[] {
-  if (!ts.isTemplateExpression(node)) return [(node as ts.StringLiteral).text];
-  return node.templateSpans.reduce((starts, { expression, literal }) => {
-    const words = partsOf(checker.getTypeAtLocation(expression)) as ts.StringLiteralType[];
-    return starts.flatMap((start) => words.map(({ value }) => start + value + literal.text));
-  }, [node.head.text]);
-}
-
 function callsOf(name: string, files: readonly ts.SourceFile[]): ts.CallExpression[] {
   const calls: ts.CallExpression[] = [];
   const visit = (node: ts.Node): void => {
@@ -101,9 +87,9 @@ function callsOf(name: string, files: readonly ts.SourceFile[]): ts.CallExpressi
   return calls;
 }
 
-/** The types of each route, by method and path. */
+/** The types of each public route, by method and path. */
 export function routeTypes(): Map<string, RouteTypes> {
-  const roots = ["api/routes/fleet_routes", "wiring/features", "wiring/node_answers"];
+  const roots = ["api/routes/fleet_routes", "wiring/features"];
   const program = ts.createProgram(roots.map((root) => pathOf(`../../src/${root}.ts`)), {
     strict: true,
     exactOptionalPropertyTypes: true,
@@ -118,69 +104,27 @@ export function routeTypes(): Map<string, RouteTypes> {
   });
   const checker = program.getTypeChecker();
   const files = program.getSourceFiles().filter((file) => !file.isDeclarationFile);
-  const argument = (call: ts.CallExpression, at: number) =>
-    checker.getTypeAtLocation(call.arguments[at]!);
-  const result = (type: ts.Type) =>
-    checker.getAwaitedType(type.getCallSignatures()[0]!.getReturnType())!;
-  const field = (type: ts.Type | undefined, name: string) => {
-    const symbol = type?.getNonNullableType().getProperty(name);
+  const result = (type: ts.Type) => type.getCallSignatures()[0]!.getReturnType();
+  const field = (type: ts.Type, name: string) => {
+    const symbol = type.getProperty(name);
     return symbol && checker.getTypeOfSymbol(symbol);
   };
-  const nodeCalls = callsOf("serveCalls", files)
-    .find((call) => call.arguments[0]!.getText() === "MACHINE_CALLS")!;
 
-  function answerOf(
-    request: string,
-    response: ts.Type,
-  ): Omit<RouteTypes, "query" | "required" | "body"> {
-    // These routes pass on the answer of the node call with the same name.
-    const [, what] = /\/fleet\/(?:self|nodes\/:id)\/(\w+)$/.exec(request) ?? [];
-    const handler = what && field(argument(nodeCalls, 1), what);
-    if (handler) {
-      return { status: 200, format: "json", answer: schemaOf(checker, result(handler)) };
-    }
-    const data = field(response, "_data");
-    if (!data) {
-      throw new Error(`${request} has no typed answer: return c.json(), c.body() or read()`);
-    }
-    const code = field(response, "_status")!;
-    const status = code.isNumberLiteral() ? code.value : 200;
-    if (checker.typeToString(field(response, "_format")!) === '"json"') {
-      return { status, format: "json", answer: schemaOf(checker, data) };
-    }
-    const format = data.flags & ts.TypeFlags.Null
-      ? "none"
-      : data.flags & ts.TypeFlags.StringLike
-      ? "text"
-      : "bytes";
-    return { status, format, answer: format === "text" ? { type: "string" } : {} };
+  function typesOf(declared: ts.Type): RouteTypes {
+    const parameters = (field(declared, "query")?.getProperties() ?? [])
+      .map((one) => ({ name: one.name, type: result(checker.getTypeOfSymbol(one)) }));
+    return {
+      query: Object.fromEntries(
+        parameters.map(({ name, type }) => [name, schemaOf(checker, type)]),
+      ),
+      answer: schemaOf(checker, result(field(declared, "project")!)),
+    };
   }
 
-  const found = new Map<string, RouteTypes>();
-  for (const call of callsOf("route", files)) {
-    if (!call.arguments[0]?.getText().includes(" /fleet/")) continue;
-    const declared = argument(call, 2);
-    const body = ["body", "0", "~types", "output"].reduce<ts.Type | undefined>(field, declared);
-    const required: string[] = [];
-    const query = Object.fromEntries(
-      (field(declared, "query")?.getProperties() ?? []).map((one) => {
-        const parsed = result(checker.getTypeOfSymbol(one));
-        if (parsed.flags & ts.TypeFlags.Number) required.push(one.name);
-        // Objects, such as filters, are sent as JSON text.
-        return [
-          one.name,
-          parsed.flags & ts.TypeFlags.Object ? { type: "string" } : schemaOf(checker, parsed),
-        ];
-      }),
-    );
-    for (const value of textsOf(checker, call.arguments[0])) {
-      found.set(value, {
-        query,
-        required,
-        body: body && schemaOf(checker, body),
-        ...answerOf(value, result(field(declared, "serve")!)),
-      });
-    }
-  }
-  return found;
+  return new Map(
+    callsOf("publicRoute", files).map(({ arguments: [request, , declaration] }) => [
+      (request as ts.StringLiteral).text,
+      typesOf(checker.getTypeAtLocation(declaration!)),
+    ]),
+  );
 }

@@ -29,6 +29,8 @@ import { inManagersWords } from "./manager_words.ts";
 import { malformedPath } from "./front/front_request.ts";
 import { withoutFolder } from "./folder_segment.ts";
 import type { SharedParts } from "./routes/parts.ts";
+import { answerOf } from "./routes/public_answer.ts";
+import { unknownRoute } from "./unknown_route.ts";
 import type { Route } from "./routes/route.ts";
 import { accessOf } from "./access/actions.ts";
 import { commonNetworkFinder } from "./sight/common_networks.ts";
@@ -90,7 +92,11 @@ export function createRoutes(
     }
     return errorResponse(error);
   });
-  app.notFound((c) => c.json({ message: "page not found" }, 404));
+  app.notFound((c) =>
+    c.req.path.startsWith("/fleet/")
+      ? errorResponse(unknownRoute(c.req.method, c.req.path))
+      : c.json({ message: "page not found" }, 404)
+  );
   if (person) guardRoutes(routes, app, { backend, own, person });
   systemRoutes(app, backend, engine, words, person);
   const networkIds = new NetworkIds(engine);
@@ -118,9 +124,10 @@ export function createRoutes(
     unaudited: narrowedBackend(node, person),
     ownEngine: narrowedEngine(anyEngine, person),
   };
-  for (const { method, path, sight, serve } of routes) {
+  for (const route of routes) {
+    const { method, path, sight } = route;
     const parts = sight === "stack" || sight === "route" ? whole : narrowed;
-    app.on(method, path, (c) => serve(c, parts));
+    app.on(method, path, (c) => answerOf(route, c, parts));
   }
   return app;
 }

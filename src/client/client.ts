@@ -5,6 +5,7 @@ import { trustMachineAuthorities, unixHttpClient } from "../base/outgoing.ts";
 import { close, type Duplex } from "../base/duplex.ts";
 import { type ClientTls, tlsOptions } from "./client_tls.ts";
 import type { UpgradedConnection } from "./http_upgrade.ts";
+import { WHOLE_ANSWER_HEADER } from "../model/whole_answer.ts";
 import { RANGES_HEADER } from "../model/ports/port_ranges.ts";
 
 export const DEFAULT_SOCKET = "/run/fleet/fleet.sock";
@@ -125,7 +126,7 @@ export function connect(
   async function request(method: string, path: string, options: RequestOptions = {}) {
     // Creating the client reads the system's certificates, and local commands do not need it.
     if (socket !== undefined) http ??= unixHttpClient(socket);
-    const headers = new Headers(options.headers);
+    const headers = new Headers({ [WHOLE_ANSWER_HEADER]: "true", ...options.headers });
     if (method === "GET" && path.startsWith("/services")) headers.set(RANGES_HEADER, "true");
     if (options.body !== undefined) headers.set("Content-Type", "application/json");
     if (token !== undefined) headers.set("Authorization", `Bearer ${token}`);

@@ -84,7 +84,7 @@ export interface Recovery {
   readonly Steps: readonly Way[];
 }
 
-/** The answer to `GET /fleet/problems`. */
+/** The whole answer to `GET /fleet/problems`. */
 export interface ProblemList {
   readonly Problems: readonly Problem[];
   readonly Fine: readonly Statement[];

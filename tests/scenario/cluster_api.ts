@@ -18,9 +18,12 @@ import type { Person, Proof } from "@/src/model/access/person.ts";
 import { decodeChanges, encodeChanges } from "../support/codec.ts";
 import { FEATURES } from "@/src/wiring/features.ts";
 import { fleetRoutes } from "@/src/api/routes/fleet_routes.ts";
+import type { Route } from "@/src/api/routes/route.ts";
 import { fakeSeal } from "../support/fake_seal.ts";
 
 const NOT_HERE = () => Promise.reject(new Error("not part of this"));
+
+const withWholeAnswer = ({ project: _, ...route }: Route): Route => route;
 
 const MEMBER = () => Promise.reject(new FleetError("unavailable", "this node is part of a swarm"));
 
@@ -42,6 +45,7 @@ export function api(
     reader,
     publicImages,
     beforeCall,
+    projects = false,
   }: {
     readonly worker?: boolean;
     readonly audits?: boolean;
@@ -56,6 +60,8 @@ export function api(
     readonly reader?: AppOptions["reader"];
     readonly publicImages?: AppOptions["publicImages"];
     readonly beforeCall?: () => void;
+    /** Gives a request without fleet's own header the public answers, as a real agent does. */
+    readonly projects?: boolean;
   } = {},
 ) {
   const asked: string[] = [];
@@ -170,7 +176,7 @@ export function api(
     uiLinks: () => undefined,
     networks: () => undefined,
     probe: NOT_HERE,
-    routes: fleetRoutes(FEATURES),
+    routes: projects ? fleetRoutes(FEATURES) : fleetRoutes(FEATURES).map(withWholeAnswer),
   };
   /** The HTTP method and path pattern of every route. */
   const routes = createRoutes(backend, engine, new EngineWords(engine), options).routes

@@ -111,8 +111,8 @@ export const NAMES = {
 } as const;
 
 /** Creates the cluster. In the result, `send` sends a request to its API. */
-export async function filledCluster() {
-  const made = api();
+export async function filledCluster(options?: Parameters<typeof api>[0]) {
+  const made = api(options);
   const send = (method: string, target: string, body?: unknown, headers = {}) =>
     made.app(
       new Request(`http://fleet${target}`, {

@@ -5,8 +5,9 @@ import { withCall } from "../actor.ts";
 import type { Backend } from "../backend.ts";
 import type { EngineFetch } from "../engine_fetch.ts";
 import { apiPath } from "../front/route_choice.ts";
+import { unknownRoute } from "../unknown_route.ts";
 import { lookUp } from "../routes/lookup.ts";
-import { type Access, accessOf, actionOf } from "./actions.ts";
+import { type Access, accessOf, actionOf, fitsPath } from "./actions.ts";
 import { authorised, checkStack, refusal } from "../../core/access/changes.ts";
 import { noteRefusedChange, noteRefusedRequest } from "./refusals.ts";
 import { checkNotRepos, stackOf } from "../../core/access/uses.ts";
@@ -15,7 +16,7 @@ import { type Person, seesStack } from "../../model/access/person.ts";
 /**
  * Checks that the person's role allows this method and path. The changes that the request then
  * makes are checked separately, by {@link asPerson}.
- * @throws FleetError forbidden
+ * @throws FleetError forbidden; not-found for a path under `/fleet` without a route
  */
 export function checkRequest(
   routes: readonly Access[],
@@ -25,6 +26,9 @@ export function checkRequest(
 ): void {
   const { role } = person;
   if (role === "administrator") return;
+  if (path.startsWith("/fleet/") && !isDeclared(routes, method, path)) {
+    throw unknownRoute(method, path);
+  }
   const reach = actionOf(routes, method, path)?.reach[role] ?? "none";
   if (reach === "none") throw refusal(person, `send ${method} ${path}: ask an administrator`);
   if (!person.hideOthers) return;
@@ -33,6 +37,12 @@ export function checkRequest(
   if (stack !== undefined && !seesStack(person, decoded(stack))) {
     throw beyondSight(person, `use the stack ${decoded(stack)}`);
   }
+}
+
+function isDeclared(routes: readonly Access[], method: string, path: string): boolean {
+  const asked = method === "HEAD" ? "GET" : method;
+  const plain = path.replace(/\/$/, "");
+  return routes.some((route) => route.method === asked && fitsPath(route.path, plain));
 }
 
 /** The refusal of a limited account. It is the same whether or not the object exists. */

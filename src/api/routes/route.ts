@@ -1,15 +1,15 @@
-import type { Context, Env } from "hono";
+import type { Context, Env, TypedResponse } from "hono";
 import type { GenericSchema } from "valibot";
 import type { Infer } from "../../model/json.ts";
 import type { Access } from "../access/actions.ts";
 import { bodyOf } from "./query.ts";
 import type { RouteParts } from "./parts.ts";
 
-/** A route under `/fleet`. The router, the guards and `docs/openapi.json` all come from these. */
+/** A route under `/fleet`. The router and the guards come from these. */
 export interface Route extends Access {
   readonly summary: string;
-  /** The route reads a backup's passphrase from a header; with "file", also a backup as its body. */
-  readonly takes?: "passphrase" | "file";
+  /** Only a public route has this. It makes the answer for programs from the answer of `serve`. */
+  readonly project?: (whole: never) => unknown;
   serve(c: Context, parts: RouteParts): Response | Promise<Response>;
 }
 
@@ -21,11 +21,13 @@ export interface RouteFeature {
 /** The parser of each query parameter. */
 export type Query<Q> = { readonly [K in keyof Q]: (c: Context, name: string) => Q[K] };
 
-type Declaration = Pick<Route, "right" | "dashboard" | "sight" | "takes">;
+type Declaration = Pick<Route, "right" | "dashboard" | "sight">;
+type RouteName = `${"GET" | "POST" | "PUT" | "DELETE"} /${string}`;
+type JsonResponse<T> = Response & TypedResponse<T, 200, "json">;
 
-/** Declares a route. The schema of its answer is the inferred return type of `serve`. */
+/** Declares a route for fleet's own command line and page. It can change in any release. */
 export function route<
-  R extends `${"GET" | "POST" | "PUT" | "DELETE"} /${string}`,
+  R extends RouteName,
   S extends GenericSchema,
   Q,
 >(
@@ -51,4 +53,23 @@ export function route<
       return await serve(c, { ...parts, query, body });
     },
   };
+}
+
+/**
+ * Declares a route that the manual describes. `docs/openapi.json` and the published client get the
+ * return type of `project`, to which later releases may only add.
+ */
+export function publicRoute<R extends RouteName, Q, Whole>(
+  request: R,
+  summary: string,
+  { project, ...declaration }: Declaration & {
+    readonly query?: Query<Q>;
+    readonly project: (whole: Whole) => unknown;
+    serve(
+      c: Context<Env, R>,
+      parts: RouteParts & { readonly query: Q },
+    ): Promise<JsonResponse<NoInfer<Whole>>>;
+  },
+): Route {
+  return { ...route(request, summary, declaration), project };
 }

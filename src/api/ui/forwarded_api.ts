@@ -14,6 +14,7 @@ import type { Variables } from "./session_routes.ts";
 import type { UiSession } from "./sessions.ts";
 import { withoutFolder } from "../folder_segment.ts";
 import { OUTPUT_LIMITS, type ShownValues } from "../../model/access/shown_values.ts";
+import { WHOLE_ANSWER_HEADER } from "../../model/whole_answer.ts";
 import { VALUES_HEADER } from "../sight/values.ts";
 import { malformedPath } from "../front/front_request.ts";
 import { maxBodyBytes } from "../body_limits.ts";
@@ -71,6 +72,7 @@ async function apiRequest(c: Context<Variables>, url: string, path: string): Pro
   const sent = {
     ...(login === undefined ? {} : { [REGISTRY_LOGIN]: login }),
     [VALUES_HEADER]: valuesLimitOf(session),
+    [WHOLE_ANSWER_HEADER]: c.req.header(WHOLE_ANSWER_HEADER) ?? "false",
   };
   return new Request(url, {
     method: c.req.method,

@@ -1,15 +1,17 @@
 /** The request of `fleet doctor`: probe now, store the results, and answer with the whole list. */
 import { nodeLink, SELF } from "@/src/api/node_answer.ts";
-import { type Route, route } from "@/src/api/routes/route.ts";
+import { readAnswer } from "@/src/api/routes/read.ts";
+import { publicRoute, type Route } from "@/src/api/routes/route.ts";
 import { listProblems } from "@/src/core/problems/list.ts";
 import type { NodeLink } from "@/src/model/calls/call_node.ts";
-import type { ProblemList } from "@/src/model/problem.ts";
+import { publicProblems } from "@/src/model/public_problems.ts";
 import { findAbsences, type Witness } from "./absences.calls.ts";
 import { needsWrite, toStore } from "./record.core.ts";
 import { withFreshChecks } from "./model/checkup.ts";
 
 export const checkupRoute = (witness: (signal: AbortSignal) => Witness): Route =>
-  route("POST /fleet/checkup", "Probe all nodes now, and list the cluster's problems", {
+  publicRoute("POST /fleet/checkup", "Probe all nodes now, and list the cluster's problems", {
+    project: publicProblems,
     async serve(c, { backend, unaudited }) {
       const { signal } = c.req.raw;
       const { probeCluster, targetsOf } = await import("./probe_cluster.handlers.ts");
@@ -39,7 +41,6 @@ export const checkupRoute = (witness: (signal: AbortSignal) => Witness): Route =
         (view, nowMs) => listProblems(view, nowMs, after),
         signal,
       );
-      const answer: ProblemList = withFreshChecks(listed, round.withRules);
-      return c.json(answer);
+      return readAnswer(c, withFreshChecks(listed, round.withRules), false);
     },
   });

@@ -1,10 +1,12 @@
 import { plainNumber, plainText } from "@/src/api/routes/query.ts";
 import { read } from "@/src/api/routes/read.ts";
-import { type Route, route } from "@/src/api/routes/route.ts";
+import { publicRoute, type Route } from "@/src/api/routes/route.ts";
 import { searchHistory } from "./core/search.ts";
+import type { HistoryEntry } from "./model/happening.ts";
+import { publicEntry } from "./model/public_entry.ts";
 
 /** `since` and `until` are seconds since 1970. `app` is the name of a stack or a service. */
-export const historyRoute: Route = route(
+export const historyRoute: Route = publicRoute(
   "GET /fleet/history",
   "List what has happened to the apps, newest first",
   {
@@ -18,6 +20,7 @@ export const historyRoute: Route = route(
       until: plainNumber,
       limit: plainNumber,
     },
+    project: (entries: readonly HistoryEntry[]) => entries.map(publicEntry),
     serve: (c, { backend, query: { app, search = "", since = 0, until = Infinity, limit } }) =>
       read(c, backend, (view) => {
         const range = { sinceMs: since * 1000, untilMs: until * 1000 };

@@ -25,7 +25,7 @@ const Cause = obj({
 export type Cause = Infer<typeof Cause>;
 
 /** The beginning or the end of a cause, or a notice. */
-const News = obj({
+export const News = obj({
   ...causeFields,
   ID: str,
   At: str,

@@ -111,7 +111,7 @@ Deno.test("of three machines, a person takes over an app whose volumes have copi
     await untilManagers(h1, 3);
     await deployShop(h1, "fleet volume update --copies 2 --failover 0 shop_files");
     const hasCopy = async () =>
-      (await say(h1, "fleet volume inspect shop_files")).includes('"From"');
+      (await say(h1, "fleet volume inspect shop_files")).includes('"Bytes"');
     await until("the data has a copy", hasCopy, 60_000, 1_000);
     await h1.labHost.crash();
     const namesCommand = async () =>

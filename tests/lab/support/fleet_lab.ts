@@ -1,3 +1,4 @@
+import { WHOLE_ANSWER_HEADER } from "@/src/model/whole_answer.ts";
 import { unixHttpClient } from "@/src/base/outgoing.ts";
 import { Lab } from "@/src/adapters/lab_hosts/lab.ts";
 import type { LabHost } from "@/src/adapters/lab_hosts/host.ts";
@@ -128,7 +129,9 @@ export class FleetLab {
 
   /** Sends a GET request to a host's agent and returns the JSON answer. */
   async get<T>(host: string, path: string): Promise<T> {
-    return await ask<T>(this.host(host).layout.fleetSocket, path);
+    return await ask<T>(this.host(host).layout.fleetSocket, path, {
+      headers: { [WHOLE_ANSWER_HEADER]: "true" },
+    });
   }
 
   /** Sends a POST request to a host's agent and returns the JSON answer. */

@@ -135,7 +135,8 @@ Deno.test("volumes keep their data when they move or a node is lost", async (t) 
         await lab.fleet("h1", "volume", "move", "-d", "files", "h2");
         await until(
           "some of it is there",
-          async () => (await lab.fleet("h1", "volume", "inspect", "files")).includes('"Bytes"'),
+          async () =>
+            JSON.stringify(await lab.get("h1", "/fleet/volumes/files")).includes('"Bytes"'),
         );
         await lab.host("h1").stop("agent", "SIGKILL");
         await lab.host("h1").startAgent();

@@ -1,4 +1,5 @@
 import { must } from "@/src/adapters/lab_hosts/process.ts";
+import { WHOLE_ANSWER_HEADER } from "@/src/model/whole_answer.ts";
 import { BINARY } from "../../lab/support/fleet_lab.ts";
 import { leanImage } from "./lean_image.ts";
 import type { VirtualMachine } from "./virtual_machine.ts";
@@ -19,7 +20,7 @@ export const IMAGE = "box:1";
  * seconds on an emulated machine.
  */
 export const api = (path: string) =>
-  `curl -sf --unix-socket /run/fleet/fleet.sock 'http://fleet${path}'`;
+  `curl -sf -H ${WHOLE_ANSWER_HEADER}:true --unix-socket /run/fleet/fleet.sock 'http://fleet${path}'`;
 const ENGINE_ANSWERS = "curl -sf --unix-socket /run/docker.sock http://engine/_ping";
 export const INFO = api("/fleet/info");
 /**

@@ -13,7 +13,6 @@ const PASSPHRASE_HEADER = "fleet-passphrase";
  */
 export const backupRoutes: readonly Route[] = [
   route("POST /fleet/backup", "Back up the cluster's state", {
-    takes: "passphrase",
     async serve(c, { backend }) {
       const passphrase = passphraseOf(c);
       if ((await backend.read(() => undefined)).stale) c.header("Fleet-Stale", "true");
@@ -22,12 +21,10 @@ export const backupRoutes: readonly Route[] = [
     },
   }),
   route("POST /fleet/backup/inspect", "Describe a backup", {
-    takes: "file",
     serve: async (c, { backend }) =>
       c.json(await backend.backupFacts(await fileOf(c), passphraseOf(c))),
   }),
   route("POST /fleet/backup/restore", "Restore a cluster from a backup", {
-    takes: "file",
     query: { listenAddr: plainText, advertiseAddr: plainText, dataPathAddr: plainText },
     serve: async (c, { backend, query }) =>
       c.json(await backend.restore(await fileOf(c), { passphrase: passphraseOf(c), ...query })),

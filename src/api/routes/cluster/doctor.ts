@@ -10,7 +10,9 @@ import type { Backend } from "../../backend.ts";
 import { listProblems } from "../../../core/problems/list.ts";
 import { reachablePorts } from "../../../core/problems/firewalls.ts";
 import { askFirewalls } from "../../node_firewalls.ts";
-import { type Route, route } from "../route.ts";
+import { publicProblems } from "../../../model/public_problems.ts";
+import { readAnswer } from "../read.ts";
+import { publicRoute, type Route, route } from "../route.ts";
 import type { ProbePort } from "../parts.ts";
 import { portAddresses } from "../../../model/ports/port_addresses.ts";
 import { TUNNEL_DEVICE } from "../../../model/networks/tunnel.ts";
@@ -56,10 +58,11 @@ interface Cell {
 
 /** The list of problems, and the test of every published port on every node from this manager. */
 export const doctorRoutes: readonly Route[] = [
-  route("GET /fleet/problems", "List the cluster's problems", {
+  publicRoute("GET /fleet/problems", "List the cluster's problems", {
     right: "see",
     sight: "route",
     dashboard: "read-only",
+    project: publicProblems,
     serve: (c, { backend, person }) => problems(c, backend, person),
   }),
   route(
@@ -116,10 +119,10 @@ async function problems(c: Context, backend: Backend, person: Person | undefined
       signal,
     );
   const { value, stale } = await list(false);
-  if (!stale) return c.json(value);
+  if (!stale) return readAnswer(c, value, false);
   // The read may be the first sign that the quorum is lost.
   const isTold = value.Problems[0]?.Kind === "quorum-lost";
-  return c.json(isTold ? value : (await list(true)).value, 200, { "fleet-stale": "true" });
+  return readAnswer(c, isTold ? value : (await list(true)).value, true);
 }
 
 function gather(

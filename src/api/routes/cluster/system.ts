@@ -9,7 +9,9 @@ import { clusterWarnings, type Warnings } from "../../../core/projection/warning
 import type { EngineWords } from "../../engine_words.ts";
 import { clusterInfoJson } from "../../../core/projection/cluster.ts";
 import { managerCounts } from "../../../model/cluster/tolerance.ts";
-import { type Route, route } from "../route.ts";
+import { readAnswer } from "../read.ts";
+import { publicInfo } from "./public_info.ts";
+import { publicRoute, type Route, route } from "../route.ts";
 import type { Person } from "../../../model/access/person.ts";
 import type { Audience } from "../../../model/access/shown_values.ts";
 import { audienceOf, clusterFor } from "../../sight/values.ts";
@@ -55,10 +57,11 @@ export const infoRoutes: readonly Route[] = [
     sight: "none",
     serve: (c) => c.text("OK"),
   }),
-  route("GET /fleet/info", "Describe this node and its cluster", {
+  publicRoute("GET /fleet/info", "Describe this node and its cluster", {
     right: "see",
     sight: "view",
     dashboard: "read-only",
+    project: publicInfo,
     serve: (c, { backend, networks, person }) => fleetInfo(c, backend, networks(), person),
   }),
 ];
@@ -153,12 +156,9 @@ async function fleetInfo(
       CertificateDaysLeft: daysLeft(local.certificateNotAfterMs, Date.now()),
     }),
   };
-  return c.json({ ...base, ...(local.manager ? await managerInfo(c, backend) : {}) });
-}
-
-async function managerInfo(c: Context, backend: Backend) {
+  if (!local.manager) return readAnswer(c, base, false);
   const { managers, leaderId } = await backend.managersHeard(c.req.raw.signal);
   const { value: nodes, stale } = await backend.read((view) => view.count("node"));
-  if (stale) c.header("Fleet-Stale", "true");
-  return { LeaderID: leaderId, Nodes: nodes, ...managerCounts({ managers, stale }) };
+  const cluster = { LeaderID: leaderId, Nodes: nodes, ...managerCounts({ managers, stale }) };
+  return readAnswer(c, { ...base, ...cluster }, stale);
 }

@@ -1,7 +1,4 @@
-/**
- * The answer to `GET /fleet/status`, which `fleet status --json` prints. Machines are given by
- * their names.
- */
+/** The whole answer to `GET /fleet/status`. Machines are given by their names. */
 import type { AppState, NextStep, ProblemName } from "@/src/model/app_verdict.ts";
 import type { CopyStretch } from "@/src/model/data/copy_stretch.ts";
 import type { OutsideContainers } from "@/src/model/networks/outside_words.ts";

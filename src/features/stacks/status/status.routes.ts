@@ -1,6 +1,7 @@
 import { readAnswer } from "@/src/api/routes/read.ts";
-import { type Route, route } from "@/src/api/routes/route.ts";
+import { publicRoute, type Route } from "@/src/api/routes/route.ts";
 import { clusterStatus } from "./core/cluster_status.ts";
+import { publicStatus } from "./public_status.model.ts";
 import { withoutHiddenNames } from "@/src/api/sight/narrowed_view.ts";
 import { withoutHiddenStep } from "@/src/api/sight/own_problems.ts";
 import { type Person, seesStack } from "@/src/model/access/person.ts";
@@ -22,10 +23,11 @@ function ownStatus(view: View, person: Person | undefined, status: Status): Stat
 }
 
 export const statusRoutes: readonly Route[] = [
-  route("GET /fleet/status", "Show each app, and what happens to it if its machine dies", {
+  publicRoute("GET /fleet/status", "Show each app, and what happens to it if its machine dies", {
     right: "see",
     sight: "route",
     dashboard: "read-only",
+    project: publicStatus,
     async serve(c, { backend, person }) {
       const { signal } = c.req.raw;
       const managers = await backend.managersHeard(signal);

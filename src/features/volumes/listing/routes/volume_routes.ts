@@ -12,9 +12,11 @@ import type { View } from "@/src/model/view.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
 import { dataNameOf, foundVolume } from "../../inventory/handlers/data_name.ts";
 import { ensureReported } from "../../inventory/handlers/refresh_records.ts";
-import { type Route, route } from "@/src/api/routes/route.ts";
 import { asVolumeJob } from "@/src/core/data/jobs/reservation.ts";
+import { read } from "@/src/api/routes/read.ts";
+import { publicRoute, type Route } from "@/src/api/routes/route.ts";
 import { servicesWith } from "../../inventory/core/volume_users.ts";
+import { publicVolume } from "../public_volume.model.ts";
 import { listRoute } from "./measured_volumes.ts";
 
 export const volumeRoutes: readonly Route[] = [
@@ -23,19 +25,16 @@ export const volumeRoutes: readonly Route[] = [
    * Returns the volume from the managers' store. The nodes are queried only if the store does not
    * know the volume. This keeps the route cheap, because clients poll it during a move.
    */
-  route("GET /fleet/volumes/:name", "Show a volume", {
+  publicRoute("GET /fleet/volumes/:name", "Show a volume", {
     right: "see",
     sight: "view",
     dashboard: "operator",
+    project: publicVolume,
     async serve(c, { backend, own, person }) {
       // `own` is the unrestricted backend. Recording the nodes' answers is no change by the person.
       const name = await dataNameOf(own, c.req.param("name"), c.req.raw.signal);
       if (!person?.hideOthers) await ensureReported(own, name, c.req.raw.signal);
-      const { value } = await backend.read(
-        (view, nowMs) => volumeDetails(view, name, nowMs),
-        c.req.raw.signal,
-      );
-      return c.json(value);
+      return await read(c, backend, (view, nowMs) => volumeDetails(view, name, nowMs));
     },
   }),
 ];

@@ -1,4 +1,4 @@
-/** Lists the names and arguments that other programs can depend on. */
+/** Lists the names and arguments that the code offers to other programs. */
 import { agentOptions } from "@/cli/agent_flags.ts";
 import { COMMANDS } from "@/cli/commands.ts";
 import { EXIT } from "@/cli/exit_codes.ts";
@@ -12,21 +12,17 @@ import { exchangedContainer, remoteExec } from "@/src/api/front/route_choice.ts"
 import { mayPass } from "@/src/api/ui/security.ts";
 import { api } from "../scenario/cluster_api.ts";
 import { clientSurface } from "./client_surface.ts";
+import type { Row } from "./manual_surface.ts";
 import { fromRoot, sourceFiles } from "./source_files.ts";
+import { News } from "@/src/features/notifications/channel.model.ts";
 import { FEATURES } from "@/src/wiring/features.ts";
 import { fleetRoutes } from "@/src/api/routes/fleet_routes.ts";
-
-/**
- * A subject, such as a command, and its items, such as flags. An item contains no spaces. Each item
- * is one ability, so that a compatible change only adds items.
- */
-export type Row = readonly [subject: string, ...items: string[]];
 
 /** Commands are checked with up to this many positional arguments. */
 const MAX_ARGUMENTS = 3;
 
-/** The public surface of this checkout. Several rows can have the same subject. */
-export async function publicSurface(): Promise<Row[]> {
+/** Several rows can have the same subject. Only the part that the manual shows is public. */
+export async function codeSurface(): Promise<Row[]> {
   return [
     await globalFlags(),
     ...await commands(COMMANDS, "fleet"),
@@ -38,7 +34,7 @@ export async function publicSurface(): Promise<Row[]> {
     ...FEATURES.flatMap(({ webhooks = {} }) => Object.keys(webhooks))
       .map((path): Row => ["dashboard POST", ...patterns(path)]),
     ...(await clientSurface()).map(([name, ...items]): Row => [`client ${name}`, ...items]),
-    ["main.ts", ...Object.keys(await import("@/main.ts"))],
+    ["webhook", ...Object.keys(News.entries).filter((field) => field !== "ID")],
     ...await variablesAndLabels(),
     ...metrics(),
   ];
@@ -58,7 +54,7 @@ async function commands(entries: Readonly<Record<string, Entry>>, parent: string
   const rows: Row[] = [];
   for (const [name, entry] of Object.entries(entries)) {
     const path = `${parent} ${name}`;
-    rows.push([parent, name, ...(entry.aliases ?? []).map((alias) => `${alias}/${name}`)]);
+    rows.push([parent, name]);
     if (entry.verbs) rows.push(...await commands(entry.verbs, path));
     if (!entry.load) continue;
     // Commander allows a verb to pass flags through only below a parent with positional options.
@@ -144,17 +140,10 @@ async function variablesAndLabels(): Promise<Row[]> {
     /= "(fleet\.[a-z.]+)"|"((?:io\.fleet|com\.docker\.(?:swarm|stack))\.[a-z.-]+)"/g,
   );
   return [
-    ["variables", ...variables.filter((name) => !INTERNAL_VARIABLES.has(name)).sort()],
+    ["variables", ...variables.sort()],
     ["labels", ...[...labels].map(([, own, other]) => (own ?? other)!).sort()],
   ];
 }
-
-/** fleet sets these variables for its own child processes. */
-const INTERNAL_VARIABLES: ReadonlySet<string> = new Set([
-  "FLEET_EXECUTABLE",
-  "FLEET_LAB",
-  "FLEET_LAB_ROLE",
-]);
 
 /** The source text under `paths`, without tests and block comments. */
 async function textOf(paths: readonly string[]): Promise<string> {

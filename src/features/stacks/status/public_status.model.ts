@@ -1,0 +1,111 @@
+/** The public answer of `GET /fleet/status`, which `fleet status --json` prints. */
+import type { AppState } from "@/src/model/app_verdict.ts";
+import { type PublicStep, publicStep } from "@/src/model/public_problems.ts";
+import type { AppStatus, ClusterStatus } from "./app_status.model.ts";
+import { type PublicOutlook, publicOutlook } from "./public_outlook.model.ts";
+
+interface PublicStatus {
+  readonly At: string;
+  readonly HasLeader: boolean;
+  readonly IsSettling: boolean;
+  readonly Machines: readonly PublicMachine[];
+  readonly Apps: readonly PublicApp[];
+  readonly TakenDown: readonly string[];
+}
+
+interface PublicMachine {
+  readonly Name: string;
+  readonly IsManager: boolean;
+  readonly State: "ready" | "drained" | "paused" | "silent" | "down";
+}
+
+interface PublicApp {
+  readonly Name: string;
+  readonly Kind: "stack" | "service";
+  readonly State: AppState;
+  readonly Problems: readonly PublicCause[] | undefined;
+  readonly Next: PublicStep | undefined;
+  readonly Machines: readonly string[];
+  readonly Home: PublicHome | undefined;
+  readonly Address: string | undefined;
+  readonly Backup: PublicBackup;
+  readonly Standby: PublicStandby;
+  readonly HasUnprotectedData: boolean;
+  readonly IfMachineDies: readonly PublicOutlook[];
+  readonly Crowded: readonly PublicCrowding[];
+}
+
+interface PublicCause {
+  readonly Kind: string;
+  readonly Subject: string;
+  readonly Cause: string;
+}
+
+interface PublicHome {
+  readonly Kind: "at-home" | "away";
+  readonly Machine: string;
+  readonly Cause?: "drain" | "loss" | undefined;
+  readonly Since?: string | undefined;
+  readonly ReturnText?: string | undefined;
+}
+
+interface PublicBackup {
+  readonly Kind: "no-data" | "left-out" | "none" | "whole" | "partial" | "damaged";
+  readonly At?: string | undefined;
+  readonly HasFailedSince?: true | undefined;
+}
+
+interface PublicStandby {
+  readonly State: "off" | "preparing" | "ready" | "prevented";
+  readonly Node?: string | undefined;
+  readonly CopiedAt?: string | undefined;
+  readonly Missing?: readonly string[] | undefined;
+  readonly Failover?: { readonly Kind: "automatic" | "by-command" | "only-manager" } | undefined;
+}
+
+interface PublicCrowding {
+  readonly Service: string;
+  readonly Replicas: number;
+  readonly Machine: string;
+}
+
+export function publicStatus(status: ClusterStatus): PublicStatus {
+  return {
+    At: status.At,
+    HasLeader: status.HasLeader,
+    IsSettling: status.IsSettling,
+    Machines: status.Machines.map(({ Name, IsManager, State }) => ({ Name, IsManager, State })),
+    Apps: status.Apps.map(publicApp),
+    TakenDown: status.TakenDown,
+  };
+}
+
+function publicApp(app: AppStatus): PublicApp {
+  return {
+    Name: app.Name,
+    Kind: app.Kind,
+    State: app.State,
+    Problems: app.Problems?.map(({ Kind, Subject, Cause }) => ({ Kind, Subject, Cause })),
+    Next: publicStep(app.Next),
+    Machines: app.Machines,
+    Home: app.Home && publicHome(app.Home),
+    Address: app.Address,
+    Backup: publicBackup(app.Backup),
+    Standby: publicStandby(app.Standby),
+    HasUnprotectedData: app.HasUnprotectedData,
+    IfMachineDies: app.IfMachineDies.map(publicOutlook),
+    Crowded: app.Crowded.map(({ Service, Replicas, Machine }) => ({ Service, Replicas, Machine })),
+  };
+}
+
+function publicHome({ Kind, Machine, Cause, Since, ReturnText }: PublicHome): PublicHome {
+  return { Kind, Machine, Cause, Since, ReturnText };
+}
+
+function publicBackup({ Kind, At, HasFailedSince }: PublicBackup): PublicBackup {
+  return { Kind, At, HasFailedSince };
+}
+
+function publicStandby({ State, Node, CopiedAt, Missing, Failover }: PublicStandby): PublicStandby {
+  return { State, Node, CopiedAt, Missing, Failover: Failover && { Kind: Failover.Kind } };
+}
