@@ -6,7 +6,6 @@ import type {
   StackVersion,
 } from "@/src/features/stacks/overview/listed_stack.model.ts";
 import { followsCompose } from "@/src/model/stacks/compose_labels.ts";
-import { isKeptConfig } from "@/src/model/stacks/stack_version.ts";
 import { useStore } from "./hooks.ts";
 import type { Store } from "./store.ts";
 
@@ -25,8 +24,6 @@ export const stacksKey = (store: Store): string =>
   [
     ...store.list("deployment"),
     ...store.list("edit"),
-    // Versions are configs until all managers are upgraded.
-    ...store.list("config").filter(({ labels }) => isKeptConfig(labels)),
   ].map(({ id, v }) => `${id} ${v}`).join();
 
 /** The newest version whose deployment was not aborted. */

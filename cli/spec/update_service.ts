@@ -49,7 +49,7 @@ export function updateServiceSpec(
   flags: UpdateFlags,
   ids: ResolvedReferences,
 ): ServiceSpec {
-  const { Networks: legacyNetworks, ...rest } = spec;
+  const { Networks: outerNetworks, ...rest } = spec;
   const now = spec.TaskTemplate ?? {};
   const restart = parts.restartPolicy(flags, now.RestartPolicy);
   const task = parts.compact<TaskSpec>({
@@ -58,7 +58,7 @@ export function updateServiceSpec(
     Resources: parts.resources(flags, genericResources(now, flags), now.Resources),
     RestartPolicy: parts.unlessEmpty(restart),
     Placement: placement(now.Placement, flags),
-    Networks: networks(now.Networks ?? legacyNetworks, flags, ids),
+    Networks: networks(now.Networks ?? outerNetworks, flags, ids),
     LogDriver: logDriver(now.LogDriver, flags),
     ForceUpdate: flags.force ? (now.ForceUpdate ?? 0) + 1 : now.ForceUpdate,
   });

@@ -44,11 +44,8 @@ export class FakeAgent implements AsyncDisposable {
     });
   }
 
-  /** The recorded write requests, leaving out requests that only store a stack's compose file. */
   get writes(): SeenRequest[] {
-    return this.requests.filter(({ method, path }) =>
-      method !== "GET" && method !== "HEAD" && !KEEPS_FILE.test(path)
-    );
+    return this.requests.filter(({ method }) => method !== "GET" && method !== "HEAD");
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -56,8 +53,6 @@ export class FakeAgent implements AsyncDisposable {
     if (this.#folder) await Deno.remove(this.#folder, { recursive: true });
   }
 }
-
-const KEEPS_FILE = /^\/fleet\/stacks\/[^/]+\/versions$/;
 
 const isJson = ({ headers }: Request) =>
   headers.get("content-type")?.startsWith("application/json") ?? false;

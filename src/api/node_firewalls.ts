@@ -6,7 +6,6 @@ import {
   portByNode,
   type ServicePort,
 } from "../core/problems/firewalls.ts";
-import { isBelowFloor } from "../model/cluster/floor.ts";
 import { callNode, type NodeLink } from "../model/calls/call_node.ts";
 import type { FirewallFindings, PortRules } from "../model/ports/guarded_port.ts";
 import { KERNEL_CALLS } from "../model/calls/kernel_calls.ts";
@@ -51,9 +50,7 @@ export function firewallQuestions(view: View, allPorts: readonly ServicePort[]):
   return {
     ports,
     ways: ports.map((port) => portByNode(view, port)),
-    nodes: [...view.all("node")].filter((one) =>
-      one.Status.State === "ready" && !isBelowFloor(one)
-    ),
+    nodes: [...view.all("node")].filter((one) => one.Status.State === "ready"),
     subnets: ingress ? [subnetOf(ingress)] : [],
   };
 }

@@ -24,13 +24,6 @@ export async function turnWireguardOn(
   const isOwnTrial = !await tunnelSettings(client);
   await client.request("POST", "/fleet/wireguard", { body });
   const { Carries, Port, Mtu = 0 } = await tunnelSettings(client) ?? {};
-  if (body.Mtu !== undefined && body.Mtu !== Mtu) {
-    if (!Carries) await client.request("DELETE", "/fleet/wireguard");
-    throw new FleetError(
-      "unavailable",
-      "a manager has a version of fleet that does not know WireGuard's MTU: upgrade it first (fleet upgrade --all)",
-    );
-  }
   if (Carries && body.Mtu === undefined) return print("WireGuard is on already.");
   if (Carries) {
     return print(Mtu ? `WireGuard's MTU is at most ${Mtu}.` : "The nodes choose WireGuard's MTU.");

@@ -82,6 +82,9 @@ function world(kindOfNotes: { kind?: string } = { kind: "moved" }) {
   return { fleet, send, setPlace, write, store, left: () => Aside.map(({ id }) => id) };
 }
 
+/** A request for these entries, none of which a person has named. */
+const unnamed = (ids: readonly string[]) => ({ Aside: ids.map((ID) => ({ ID, Node: "h1" })) });
+
 Deno.test("a prune lists what it deletes, before it asks and afterwards", async () => {
   const { fleet, left } = world();
   let asked = "";
@@ -111,8 +114,7 @@ for (const kind of [{}, { kind: "changes" }, { kind: "of-a-later-version" }]) {
     const { err } = await fleet(["prune", "-y", "/srv/notes"]);
     assert.ok(err.includes(`nowhere else; to delete it: fleet volume prune ${NOTES}\n`), err);
     await fleet(["prune", "-y"]);
-    await send("POST", "/fleet/volumes/prune");
-    await send("POST", "/fleet/volumes/prune-listed", { Aside: [{ ID: NOTES, Node: "h1" }] });
+    await send("POST", "/fleet/volumes/prune-listed", unnamed(left()));
     assert.deepEqual(left(), [NOTES, PREVIOUS, GOOD]);
     assert.equal((await fleet(["prune", "-y", NOTES])).code, 0);
     assert.deepEqual(left(), [PREVIOUS, GOOD]);
@@ -147,7 +149,8 @@ Deno.test("the list marks data that its service has left behind", async () => {
 Deno.test("earlier copies are only deleted by their id", async () => {
   const { fleet, send, left } = world();
   assert.match((await fleet(["prune", "-y", "web", "wiki"])).err, /wiki@.* may be the only copy/);
-  const { Problems } = await (await send("POST", "/fleet/volumes/prune")).json();
+  const { Problems } = await (await send("POST", "/fleet/volumes/prune-listed", unnamed(left())))
+    .json();
   assert.deepEqual([Problems, left()], [[], [PREVIOUS, GOOD]]);
   assert.equal((await fleet(["prune", "-y", PREVIOUS, GOOD])).code, 0);
   assert.deepEqual(left(), []);
@@ -159,7 +162,7 @@ for (const loss of [{ GoneAt: AT }, { AnewAt: AT }, { NodeID: "removed" }]) {
     const late = await fleet(["prune", "db"], () => (setPlace(loss), "y"));
     assert.deepEqual([late.code, late.out], [1, ""]);
     assert.match((await fleet(["prune", "--yes"])).err, /db@.* may be the only copy/);
-    await send("POST", "/fleet/volumes/prune");
+    await send("POST", "/fleet/volumes/prune-listed", unnamed(left()));
     assert(left().includes(DB));
     await fleet(["prune", "-y", DB]);
     assert(!left().includes(DB));

@@ -109,7 +109,7 @@ export function nodeRoutes(app: Hono, backend: Backend): void {
     const version = versionOf(c, "node");
     const body = await bodyOf(c, NodeBody, "node spec");
     const node = await objectOf(c, backend, "node");
-    // A newer version can have another role or availability. The leader refuses an older version.
+    // A newer spec can have another role or availability. The leader refuses an outdated one.
     const spec = wholeSpec(body, version <= node.Version.Index ? node.Spec : undefined);
     await backend.call("node.update", { id: node.ID, version, spec }, c.req.raw.signal);
     return c.body(null, 200);

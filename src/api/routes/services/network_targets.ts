@@ -19,8 +19,8 @@ export async function withKnownTargets(
   backend: Backend,
   engine: EngineFetch,
 ): Promise<ServiceSpec> {
-  const { Networks: legacy, TaskTemplate: task } = spec;
-  const targets = [...legacy ?? [], ...task?.Networks ?? []].map(({ Target = "" }) => Target);
+  const { Networks: outer, TaskTemplate: task } = spec;
+  const targets = [...outer ?? [], ...task?.Networks ?? []].map(({ Target = "" }) => Target);
   if (targets.length === 0) return spec;
   const { value: fullIds } = await backend.read((view) => fullIdsOf(view, targets));
   const known = new Map<string, string | undefined>();
@@ -31,7 +31,7 @@ export async function withKnownTargets(
   };
   return {
     ...spec,
-    ...(legacy && { Networks: legacy.map(withTarget) }),
+    ...(outer && { Networks: outer.map(withTarget) }),
     ...(task?.Networks && { TaskTemplate: { ...task, Networks: task.Networks.map(withTarget) } }),
   };
 }

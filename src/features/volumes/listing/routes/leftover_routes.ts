@@ -61,13 +61,8 @@ export function asideRows(
   });
 }
 
-/** Routes that delete data that was set aside, except what running work needs. */
+/** The route that deletes data that was set aside, except what running work needs. */
 export const leftoverRoutes: readonly Route[] = [
-  route("POST /fleet/volumes/prune", "Delete set-aside data", {
-    async serve(c, { backend }) {
-      return c.json(await prune(backend, (row) => !isPrunedOnlyById(row), c.req.raw.signal));
-    },
-  }),
   route("POST /fleet/volumes/prune-listed", "Delete the listed set-aside data", {
     body: [Chosen, "prune"],
     async serve(c, { backend, body: { Aside } }) {
@@ -82,19 +77,19 @@ export const leftoverRoutes: readonly Route[] = [
 ];
 
 /**
- * Deletes the chosen set-aside data on all nodes, or only on those in `nodeNames`. A node that
+ * Deletes the chosen set-aside data on the nodes in `nodeNames`. A node that
  * fails becomes an entry of `Problems`, and does not stop the others.
  */
 async function prune(
   backend: Backend,
   isChosen: (row: AsideVolume) => boolean,
   signal: AbortSignal,
-  nodeNames?: readonly string[],
+  nodeNames: readonly string[],
 ): Promise<{ Deleted: AsideVolume[]; Problems: string[] }> {
   const deleted: AsideVolume[] = [];
   const problems: string[] = [];
   const { value: nodes } = await backend.read(nodesWithVolumes);
-  const chosenNodes = nodeNames ? nodes.filter((node) => nodeNames.includes(node.name)) : nodes;
+  const chosenNodes = nodes.filter((node) => nodeNames.includes(node.name));
   await Promise.all(chosenNodes.map(async (node) => {
     try {
       const rows = await readRows(backend, node, signal);
