@@ -126,7 +126,8 @@ export class HeldLease {
     if (!this.#terms) return undefined;
     const nowMs = this.#parts.uptimeMs();
     const { over, atMs } = aged(this.#renewal, this.#terms.data, nowMs);
-    const afterMs = killTimeMs(this.#terms.data.filter(({ Name }) => over.includes(Name)), names);
+    const ended = new Set(over);
+    const afterMs = killTimeMs(this.#terms.data.filter(({ Name }) => ended.has(Name)), names);
     if (afterMs === undefined) return undefined;
     return { graceMs: Math.max(0, afterMs - (nowMs - atMs)), reason: CUT_OFF };
   }

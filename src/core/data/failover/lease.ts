@@ -56,8 +56,9 @@ export interface Renewal {
 /** Ends the lease of the data whose time has run out. */
 export function aged(renewal: Renewal, data: readonly LeasedData[], nowMs: number): Renewal {
   const ageMs = nowMs - renewal.atMs;
+  const wasOver = new Set(renewal.over);
   const over = data.filter(({ Name, TakeOverMs }) =>
-    renewal.over.includes(Name) || ageMs >= stopAfterMs(TakeOverMs)
+    wasOver.has(Name) || ageMs >= stopAfterMs(TakeOverMs)
   );
   return { ...renewal, over: over.map(({ Name }) => Name) };
 }

@@ -6,8 +6,11 @@ import { type CopiedSet, copiedSets } from "./copied_sets.ts";
 import { MIN_FAILOVER_MS, MIN_WITNESSES } from "./lease.ts";
 import { chooseWitnesses, readyNodes } from "./witnesses.ts";
 
-/** The most volumes and folders in one lease. Further data has no automatic failover. */
-const MAX_LEASED = 500;
+/**
+ * A lease is a part of its node's record, which must fit into one entry of the log. This is room for
+ * all volumes of a cluster, unless their names have over 40 characters on average.
+ */
+const MAX_LEASE_CHARS = 750_000;
 
 export type Terms = Pick<NodeLease, "Data" | "Witnesses">;
 
@@ -74,7 +77,14 @@ function leasedData(sets: readonly CopiedSet[]): LeasedData[] {
   const data = sets.flatMap(({ names, plan }) =>
     names.map((Name) => ({ Name, TakeOverMs: Math.max(plan.TakeOverMs, MIN_FAILOVER_MS) }))
   );
-  return data.slice(0, MAX_LEASED).sort((a, b) => a.Name < b.Name ? -1 : 1);
+  const fitting: LeasedData[] = [];
+  let chars = 0;
+  for (const entry of data) {
+    chars += JSON.stringify(entry).length;
+    if (chars > MAX_LEASE_CHARS) break;
+    fitting.push(entry);
+  }
+  return fitting.sort((a, b) => a.Name < b.Name ? -1 : 1);
 }
 
 /** Whether the set's node has confirmed a lease for its present plan and witnesses. */

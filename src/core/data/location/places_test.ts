@@ -106,6 +106,7 @@ Deno.test("shared volumes, and those of other drivers, do not bind a task to a n
   for (const container of [mounts({ type: "nfs", o: "addr=10.0.0.1" }), mounts({})]) {
     const { NodeID: _, ...task } = makeTask(`t${JSON.stringify(container).length}`, {
       Status: { State: "pending" },
+      DataLook: world.store.index,
       container,
     });
     world.apply({ op: "create", table: "task", object: task });
