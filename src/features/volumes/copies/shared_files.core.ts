@@ -5,6 +5,8 @@
 
 /** A file that a set-aside copy shares with the new data, under one or more names. */
 export interface SharedFile {
+  /** `DEVICE:INODE`. Set-aside copies never change, so several of them can keep one new file. */
+  readonly id: string;
   readonly paths: readonly string[];
   readonly bytes: number;
   readonly modifiedAt: number;
@@ -30,6 +32,12 @@ export interface Separation {
   readonly dropped: readonly SharedFile[];
 }
 
+/** Joins the names that several copies have for one file. */
+export function distinct(files: readonly SharedFile[]): SharedFile[] {
+  return [...Map.groupBy(files, ({ id }) => id).values()]
+    .map((same) => ({ ...same[0]!, paths: same.flatMap(({ paths }) => paths) }));
+}
+
 const bytesOf = (files: readonly SharedFile[]): number =>
   files.reduce((sum, { bytes }) => sum + bytes, 0);
 
@@ -43,31 +51,40 @@ export interface Limits {
 const fitsWhole = (files: readonly SharedFile[], roomBytes: number): boolean =>
   bytesOf(files) <= roomBytes / 2;
 
-/**
- * Whether the `files` of last good copies are separated before any failover. That takes their room
- * twice, which is worth it only if a failover would wait long for them.
- */
-export function isWorthSeparatingEarly(files: readonly SharedFile[], limits: Limits): boolean {
-  const { roomBytes, quick } = limits;
-  const isQuick = bytesOf(files) <= quick.bytes && files.length <= quick.files;
-  return !isQuick && fitsWhole(files, roomBytes);
+/** The files of all copies if they fit, or else those of the last good ones, or else none. */
+function copiedWhole(sharings: readonly Sharing[], roomBytes: number): SharedFile[] {
+  const choices = [sharings, sharings.filter(({ isLastGood }) => isLastGood)]
+    .map((chosen) => distinct(chosen.flatMap(({ files }) => files)));
+  return choices.find((files) => fitsWhole(files, roomBytes)) ?? [];
 }
 
 /**
- * Returns a separation for each of the `sharings`, of which the earlier ones are served first. The
- * last good copies get all their files if those fit, however long that takes.
+ * The files that are separated before any failover. That takes their room twice, which is worth it
+ * only if a failover would wait long for them.
+ */
+export function separatedEarly(sharings: readonly Sharing[], limits: Limits): SharedFile[] {
+  const { roomBytes, quick } = limits;
+  const files = copiedWhole(sharings, roomBytes);
+  const isQuick = bytesOf(files) <= quick.bytes && files.length <= quick.files;
+  return isQuick ? [] : files;
+}
+
+/**
+ * Returns a separation for each of the `sharings`, of which the earlier ones are served first. They
+ * get all their files if those fit, however long that takes.
  */
 export function planSeparations(sharings: readonly Sharing[], limits: Limits): Separation[] {
-  const lastGoodFiles = sharings.flatMap(({ files, isLastGood }) => isLastGood ? files : []);
-  if (!fitsWhole(lastGoodFiles, limits.roomBytes)) return planInPart(sharings, limits);
-  const others = sharings.map((sharing) =>
-    sharing.isLastGood ? { ...sharing, files: [] } : sharing
-  );
-  const roomBytes = limits.roomBytes - bytesOf(lastGoodFiles);
-  const plans = planInPart(others, { ...limits, roomBytes });
-  return sharings.map(({ files, isLastGood }, i) =>
-    isLastGood ? { copied: files, dropped: [] } : plans[i]!
-  );
+  const whole = copiedWhole(sharings, limits.roomBytes);
+  const ids = new Set(whole.map(({ id }) => id));
+  const rests = sharings.map((sharing) => ({
+    ...sharing,
+    files: sharing.files.filter(({ id }) => !ids.has(id)),
+  }));
+  const plans = planInPart(rests, { ...limits, roomBytes: limits.roomBytes - bytesOf(whole) });
+  return plans.map(({ copied, dropped }, i) => ({
+    copied: [...sharings[i]!.files.filter(({ id }) => ids.has(id)), ...copied],
+    dropped,
+  }));
 }
 
 /** The databases of a last good copy need only room. All else must be `quick`, because an app waits. */

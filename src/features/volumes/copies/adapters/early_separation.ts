@@ -1,4 +1,4 @@
-/** Runs the early separation of last good copies in the background, but never beside a replacement. */
+/** Runs the early separation of set-aside copies in the background, but never beside a replacement. */
 import { separateEarly } from "./shared_files.ts";
 
 export class EarlySeparation {

@@ -7,7 +7,7 @@ import { NodeVolumes } from "../../node_volumes/node_volumes.adapters.ts";
 import { contentOf } from "../../content/data_facts.adapters.ts";
 import { exists, namesIn } from "../../disks/adapters/folders.ts";
 import { keyOf } from "../../disks/adapters/own_folder.ts";
-import { listAside } from "../../set_aside/adapters/entries.ts";
+import { listAside, newAside } from "../../set_aside/adapters/entries.ts";
 import { leftoverSource } from "../../receive/adapters/leftover_source.ts";
 import { keepCopies } from "./rotate_copies.ts";
 import { adopt } from "@/tests/support/received_data.ts";
@@ -231,6 +231,21 @@ test("no write after a failover reaches a large last good copy", async (standby)
   await standby.sh(`cmp main/notes ${path}/notes; cmp main/app.db ${path}/app.db`);
   assert.deepEqual(namesIn(path).sort(), ["app.db", "film", "notes", "photo"]);
   assert.ok(leftoverSource(standby.own, new Map([[live, id]])).origins.has(live));
+});
+
+test("nor does it reach the large copies from before a loss that has ended", async (standby) => {
+  await standby.copy("seq 9000 >main/photo");
+  await standby.copy("rm main/photo");
+  assert.deepEqual(await standby.copy("seq 9000 >main/photo"), []);
+  await shareFilm(standby);
+  const later = new Date(standby.nowMs).toISOString();
+  const second = newAside(standby.own, standby.name("main"), later, { kind: "copy" });
+  const first = standby.aside("main")[0]!.path;
+  await standby.sh(`cp -al ${first} ${second}`);
+  await standby.failOver();
+  await standby.sh(`: >${standby.name("main")}/film`);
+  const { size, ino } = Deno.statSync(`${first}/film`);
+  assert.deepEqual([size, ino], [1025 * 1024 ** 2, Deno.statSync(`${second}/film`).ino]);
 });
 
 test("the last good copy outlasts the limit of set-aside copies after a failover too", async (standby) => {

@@ -6,7 +6,7 @@ import { basename, dirname } from "node:path";
 import { FleetError } from "@/src/base/errors.ts";
 import { type BytePath, bytePath, isWithin } from "../../disks/adapters/byte_paths.ts";
 import { FileCalls } from "../../disks/adapters/file_calls.ts";
-import { discardTree, flush, namesIn, removeTree } from "../../disks/adapters/folders.ts";
+import { discardTree, flush, removeTree } from "../../disks/adapters/folders.ts";
 import { find, walk } from "../../disks/adapters/walk.ts";
 import { keyOf } from "../../disks/adapters/own_folder.ts";
 import { roomAt } from "../../disks/adapters/path_facts.ts";
@@ -15,9 +15,10 @@ import { copyPaths } from "../../disks/adapters/copy_paths.ts";
 import { clonesIn } from "../../disks/adapters/clone_trial.ts";
 import { DATABASE_FILE, MAYBE_DATABASE } from "../../inventory/adapters/data_traits.ts";
 import {
-  isWorthSeparatingEarly,
+  distinct,
   type Limits,
   planSeparations,
+  separatedEarly,
   type SharedFile,
   type Sharing,
 } from "../shared_files.core.ts";
@@ -53,13 +54,7 @@ export async function separateAside(
   for (const aside of copies.filter(isLastGood)) amendNote(aside, { isLastGood: true });
   if (trees.length === 0) return;
 
-  const inodes = await linkedInodes(trees, signal);
-  const sharings: (Sharing & { aside: Aside })[] = [];
-  const newestFirst = copies.toReversed();
-  for (const aside of newestFirst.sort((a, b) => Number(isLastGood(b)) - Number(isLastGood(a)))) {
-    const files = await sharedFiles(aside, inodes, signal);
-    if (files.length > 0) sharings.push({ aside, files, isLastGood: isLastGood(aside) });
-  }
+  const sharings = await sharingsOf(copies, { trees, losses }, signal);
   if (sharings.length === 0) return;
   const plans = planSeparations(sharings, await limitsIn(ownFolder))
     .map((plan, i) => ({ ...plan, aside: sharings[i]!.aside }));
@@ -69,36 +64,45 @@ export async function separateAside(
     );
     if (hasLostDatabase && dropped.length > 0) throw noRoomFor(aside);
   }
-  for (const { aside, copied, dropped } of plans) {
-    await replaceByCopies(pathsOf(copied), scratch, signal);
-    await dropFiles(aside, pathsOf(dropped), signal);
-  }
+  await replaceByCopies(pathsOf(distinct(plans.flatMap(({ copied }) => copied))), scratch, signal);
+  for (const { aside, dropped } of plans) await dropFiles(aside, pathsOf(dropped), signal);
   // After a power cut, the links must not be back.
   await flush(ownFolder);
 }
 
 /**
- * Separates large last good copies from the current copies while no app waits, so that a failover
+ * Separates large set-aside copies from the current copies while no app waits, so that a failover
  * has little left to do.
  */
 export async function separateEarly(ownFolder: string, signal: AbortSignal): Promise<void> {
   const scratch = `${ownFolder}/separating`;
   await removeTree(scratch);
-  const directories = namesIn(`${ownFolder}/copies`).map((key) => `${ownFolder}/copies/${key}`);
-  const losses = directories.flatMap(openLosses);
-  if (losses.length === 0) return;
-  const lastGood = listAside(ownFolder)
-    .filter((aside) => aside.kind === "copy" && precedesLoss(aside, losses));
-  const trees = lastGood
-    .flatMap(({ name }) => currentCopy(`${ownFolder}/copies/${keyOf(ownFolder, name)}`) ?? []);
+  const copies = listAside(ownFolder).filter(({ kind }) => kind === "copy");
+  const directories = [...new Set(copies.map(({ name }) => name))]
+    .map((name) => `${ownFolder}/copies/${keyOf(ownFolder, name)}`);
+  const trees = directories.flatMap((directory) => currentCopy(directory) ?? []);
   if (trees.length === 0) return;
-  const inodes = await linkedInodes(trees, signal);
-  let files: SharedFile[] = [];
-  for (const aside of lastGood) files = files.concat(await sharedFiles(aside, inodes, signal));
-  if (!isWorthSeparatingEarly(files, await limitsIn(ownFolder))) return;
+  const losses = directories.flatMap(openLosses);
+  const sharings = await sharingsOf(copies, { trees, losses }, signal);
+  const files = separatedEarly(sharings, await limitsIn(ownFolder));
   for (let first = 0; first < files.length; first += BATCH_FILES) {
     await replaceByCopies(pathsOf(files.slice(first, first + BATCH_FILES)), scratch, signal);
   }
+}
+
+/** The copies that share files with the `trees`: the last good ones first, and then the newest. */
+async function sharingsOf(
+  copies: readonly Aside[],
+  { trees, losses }: Pick<Request, "trees" | "losses">,
+  signal: AbortSignal,
+): Promise<(Sharing & { aside: Aside })[]> {
+  const inodes = await linkedInodes(trees, signal);
+  const sharings: (Sharing & { aside: Aside })[] = [];
+  for (const aside of copies.toReversed()) {
+    const files = await sharedFiles(aside, inodes, signal);
+    if (files.length > 0) sharings.push({ aside, files, isLastGood: precedesLoss(aside, losses) });
+  }
+  return sharings.sort((a, b) => Number(b.isLastGood) - Number(a.isLastGood));
 }
 
 /** Whether the copy is of the last moment before one of the losses. */
@@ -127,7 +131,7 @@ async function sharedFiles(
   inodes: ReadonlySet<string>,
   signal: AbortSignal,
 ): Promise<SharedFile[]> {
-  const shared = new Map<string, { paths: BytePath[]; bytes: number; modifiedAt: number }>();
+  const shared = new Map<string, Omit<SharedFile, "isOfDatabase">>();
   const databaseFolders = new Set<BytePath>();
   // A line has the type, device and inode, blocks of 512 bytes, mtime and path.
   const print = ["-printf", "%y %D:%i %b %T@ %p\\0"];
@@ -137,7 +141,7 @@ async function sharedFiles(
     if (DATABASE_FILE.test(basename(path))) databaseFolders.add(dirname(path));
     if (type !== "f" || !inodes.has(id)) return;
     const paths = [...shared.get(id)?.paths ?? [], path];
-    shared.set(id, { paths, bytes: 512 * Number(blocks), modifiedAt: Number(mtime) });
+    shared.set(id, { id, paths, bytes: 512 * Number(blocks), modifiedAt: Number(mtime) });
   });
   checkRead(aside.path, errorCount === 0);
   const folders = [...databaseFolders];
