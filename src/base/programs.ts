@@ -250,6 +250,7 @@ export const PROGRAMS: readonly Program[] = [
     ["btrfs", "btrfs-progs"],
     ["bindfs", "bindfs"],
     ["sqlite3", "sqlite3"],
+    ["sqlcipher", "sqlcipher"],
     ["systemd-socket-activate", "systemd"],
   ]),
   ...checked(["tests"], "tests fail", [

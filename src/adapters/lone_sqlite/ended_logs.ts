@@ -12,9 +12,10 @@ import { hasEnded, type Inspection, type ListedContainer } from "../docker/inspe
 import { statInTime } from "../host/project_files.ts";
 import { syncDirectory } from "../host/replace_file.ts";
 import { copyLogs, emptyLogs, type LogCopy } from "./container_logs.ts";
-import { recover } from "./fold_logs.ts";
+import { provesSqlite, recover } from "./fold_logs.ts";
 import { DATABASE_LOCK, LockedFile } from "./locked_file.ts";
 import { isSqliteFile, type LoneMount } from "./lone_mounts.ts";
+import { fileKind } from "../host/file_kind.ts";
 
 /** The engine's exit code for a container that it finds dead after a power cut. */
 const FOUND_DEAD = 255;
@@ -110,7 +111,7 @@ export class EndedLogs {
   ): Promise<boolean> {
     await using files = new AsyncDisposableStack();
     const draft = await this.#newDraft(files);
-    const logs = await copyLogs(this.#engine, run, draft, signal);
+    const logs = await this.#copyLogs(run, draft, signal);
     if (logs.length > 0) {
       const database = files.use(await LockedFile.open(run.file));
       if (await database.realPath() !== run.file) return false;
@@ -139,7 +140,7 @@ export class EndedLogs {
     if (run.found.Mounts?.some(({ Destination }) => folder.startsWith(`${Destination}/`))) return;
     await using files = new AsyncDisposableStack();
     const draft = await this.#newDraft(files);
-    const logs = await copyLogs(this.#engine, run, draft, signal);
+    const logs = await this.#copyLogs(run, draft, signal);
     if (logs.length === 0) return;
     const path = `${this.#folder}/unfit-${hash("sha256", run.file).slice(0, 16)}`;
     await removeIfThere(path);
@@ -147,6 +148,14 @@ export class EndedLogs {
     await emptyLogs(this.#engine, run, logs, signal);
     this.#logger.log("warn", "an SQLite log no longer fits its file", { file: run.file, path });
     this.#logger.faults?.note("sqlite-log-unfit", `${run.file}: its log is in ${path}`);
+  }
+
+  /** Beside a file without a header, files with the names of logs can be another program's. */
+  async #copyLogs(run: Run, draft: string, signal: AbortSignal): Promise<LogCopy[]> {
+    const logs = await copyLogs(this.#engine, run, draft, signal);
+    if (logs.length === 0 || (await fileKind(run.file)).isSqlite) return logs;
+    await using files = new AsyncDisposableStack();
+    return await provesSqlite(await openCopies(logs, files)) ? logs : [];
   }
 
   /** An empty folder, which `files` removes. */

@@ -1,7 +1,8 @@
 /** Makes a database file whole by itself, and obeys the locks of the connections that have it open. */
 import { type ByteRange, DATABASE_LOCK, type LockedFile, RESERVED_LOCK } from "./locked_file.ts";
-import { isUnfinished, rollBack } from "./rollback_journal.ts";
-import { applyCommits, readCommits } from "./write_ahead_log.ts";
+import { hasUnsoundPage, isUnfinished, rollBack } from "./rollback_journal.ts";
+import { applyCommits, hasUnsoundFrame, readCommits } from "./write_ahead_log.ts";
+import { fileKind } from "../host/file_kind.ts";
 
 /** The files beside a database, by the endings of their names. */
 export type Logs = Readonly<Partial<Record<"-wal" | "-shm" | "-journal", LockedFile>>>;
@@ -21,6 +22,20 @@ const CHECKPOINT_LOCK: ByteRange = { start: 121, length: 2 };
 const readerLock = (reader: number): ByteRange => ({ start: 123 + reader, length: 1 });
 /** Every connection that uses the index shares this lock. */
 const CONNECTED_LOCK: ByteRange = { start: 128, length: 1 };
+
+/** Some ciphers take their checksums of the plain text. Only the app can read such a log. */
+async function hasForeignChecksums({ "-journal": journal, "-wal": log }: Logs): Promise<boolean> {
+  if (journal && await hasUnsoundPage(journal)) return true;
+  return !!log && await hasUnsoundFrame(log);
+}
+
+/** Whether the logs prove that a file without a header is SQLite's, and have something for it. */
+export async function provesSqlite(logs: Logs): Promise<boolean> {
+  if (await hasForeignChecksums(logs)) return false;
+  const { "-journal": journal, "-wal": log } = logs;
+  if (journal && await isUnfinished(journal)) return true;
+  return !!log && await readCommits(log) !== undefined;
+}
 
 /** Does what SQLite does when it opens a database after a crash. No connection may be at work. */
 export async function recover(
@@ -51,8 +66,11 @@ export async function tryFold(
     return isShared && !database.tryLock(RESERVED_LOCK, "shared");
   }
   if (isShared && log) return !!index && await tryCheckpoint({ database, log, index }, signal);
+  if (isShared) return true;
+  const { isSqlite } = await fileKind(database.path);
+  if (!isSqlite && await hasForeignChecksums(logs)) return false;
   // A connection that has the database alone reads only the newest state.
-  if (!isShared) await recover(database, logs, signal);
+  await recover(database, logs, signal);
   return true;
 }
 

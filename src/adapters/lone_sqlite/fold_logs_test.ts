@@ -5,6 +5,8 @@ import { readLines } from "../../base/lines.ts";
 import { must } from "../lab_hosts/process.ts";
 import { tryFold } from "./fold_logs.ts";
 import { LockedFile } from "./locked_file.ts";
+import { isSqliteFile } from "./lone_mounts.ts";
+import { fileURLToPath } from "node:url";
 
 const { test } = needing("sqlite3");
 const { signal } = new AbortController();
@@ -12,18 +14,31 @@ const insert = (rows: number): string =>
   `insert into notes select randomblob(900) from generate_series(1, ${rows});`;
 const CHECK = "pragma integrity_check; select count(*) from notes;";
 
-async function newDatabase(pragmas: string) {
+/** The start of a command line that opens a database. */
+type Shell = readonly [program: string, ...args: string[]];
+const ENCRYPTING: Shell = [
+  "sqlcipher",
+  "-init",
+  fileURLToPath(import.meta.resolve("./testdata/key.sql")),
+];
+
+async function newDatabase(pragmas: string, shell: Shell = ["sqlite3"]) {
+  const [program, ...args] = shell;
   const stack = new AsyncDisposableStack();
   const folder = await Deno.makeTempDir();
   stack.defer(() => Deno.remove(folder, { recursive: true }));
   const path = `${folder}/app.db`;
-  await must(["sqlite3", path, `${pragmas}; create table notes (text)`]);
+  await must([...shell, path, `${pragmas}; create table notes (text)`]);
   return {
     path,
     [Symbol.asyncDispose]: () => stack.disposeAsync(),
     connect() {
-      const options: Deno.CommandOptions = { args: [path], stdin: "piped", stdout: "piped" };
-      const child = new Deno.Command("sqlite3", options).spawn();
+      const options: Deno.CommandOptions = {
+        args: [...args, path],
+        stdin: "piped",
+        stdout: "piped",
+      };
+      const child = new Deno.Command(program, options).spawn();
       const input = child.stdin.getWriter();
       const lines = readLines(child.stdout, { maxChars: 1_000, tooLong: "cut" });
       let killed: Promise<unknown> | undefined;
@@ -51,7 +66,7 @@ async function newDatabase(pragmas: string) {
     },
     async fileAlone(): Promise<string> {
       await Deno.copyFile(path, `${folder}/copy.db`);
-      return (await must(["sqlite3", `${folder}/copy.db`, CHECK])).trim().replace("\n", " ");
+      return (await must([...shell, `${folder}/copy.db`, CHECK])).trim().replace("\n", " ");
     },
   };
 }
@@ -119,3 +134,43 @@ for (const synchronous of ["full", "off"]) {
     assert.deepEqual(await Deno.readFile(database.path), committed);
   });
 }
+
+const withCipher = needing("sqlcipher");
+const insertRows = (rows: number): string =>
+  `with recursive n(i) as (select 1 union all select i + 1 from n limit ${rows})
+    insert into notes select randomblob(900) from n;`;
+
+for (const mode of ["wal", "delete"]) {
+  withCipher.test(`an encrypted file is recognised, and gets its commits (${mode})`, async () => {
+    await using database = await newDatabase(`pragma journal_mode=${mode}`, ENCRYPTING);
+    assert.ok(await isSqliteFile(database.path));
+    const app = database.connect();
+    await app.run(`pragma cache_size=5; ${insertRows(100)} begin; ${insertRows(500)}`);
+    await app.kill();
+    assert.ok(await database.fold());
+    assert.equal(await database.fileAlone(), "ok 100");
+  });
+}
+
+withCipher.test("a journal with another cipher's checksums leaves the file as it is", async () => {
+  await using database = await newDatabase("pragma journal_mode=delete", ENCRYPTING);
+  const app = database.connect();
+  await app.run(`pragma cache_size=5; begin; ${insertRows(500)}`);
+  await app.kill();
+  const journal = await Deno.readFile(`${database.path}-journal`);
+  // Every checksum starts from this number in the header.
+  journal[12]! ^= 1;
+  await Deno.writeFile(`${database.path}-journal`, journal);
+  const before = await Deno.readFile(database.path);
+  assert.equal(await database.fold(), false);
+  assert.deepEqual(await Deno.readFile(database.path), before);
+});
+
+Deno.test("text, a disk image and a program are no encrypted databases", async () => {
+  const path = await Deno.makeTempFile();
+  for (const start of ["the quick brown fox jumps", "", "\x7fELF\x02\x01\x01"]) {
+    await Deno.writeTextFile(path, start.padEnd(4096, "\0"));
+    assert.equal(await isSqliteFile(path), false, start);
+  }
+  await Deno.remove(path);
+});

@@ -77,12 +77,17 @@ export class LockedFile implements AsyncDisposable {
     }
   }
 
+  /** A path in `/proc` that leads to the open file. */
+  get path(): string {
+    return `/proc/self/fd/${this.handle.fd}`;
+  }
+
   realPath(): Promise<string> {
-    return Deno.readLink(`/proc/self/fd/${this.handle.fd}`);
+    return Deno.readLink(this.path);
   }
 
   stat(): Promise<Deno.FileInfo> {
-    return Deno.stat(`/proc/self/fd/${this.handle.fd}`);
+    return Deno.stat(this.path);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

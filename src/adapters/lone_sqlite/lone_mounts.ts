@@ -11,10 +11,12 @@ export interface LoneMount {
   readonly target: string;
 }
 
-/** False also for a path that is missing or does not answer. */
+/** True also for a file that looks encrypted, and false for a path that does not answer. */
 export async function isSqliteFile(path: string): Promise<boolean> {
   try {
-    return (await statInTime(path)).isFile && (await fileKind(path)).isSqlite;
+    if (!(await statInTime(path)).isFile) return false;
+    const { isSqlite, looksEncrypted } = await fileKind(path);
+    return isSqlite || looksEncrypted;
   } catch {
     return false;
   }

@@ -57,6 +57,16 @@ async function* oldPagesOf(
   }
 }
 
+/** Whether the first saved page has another checksum than SQLite's. */
+export async function hasUnsoundPage(journal: LockedFile): Promise<boolean> {
+  const header = await headerAt(journal, 0);
+  if (!header || header.readUInt32BE(HEADER.records) === 0) return false;
+  const pageSize = header.readUInt32BE(HEADER.pageSize);
+  if (!isPageSize(pageSize)) return true;
+  const pages = oldPagesOf(journal, header.readUInt32BE(HEADER.sectorSize), pageSize);
+  return (await pages.next()).done === true;
+}
+
 /** The caller holds the exclusive lock. The journal stays as it is, so a repeat does no harm. */
 export async function rollBack(
   database: LockedFile,

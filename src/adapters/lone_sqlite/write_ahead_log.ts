@@ -48,27 +48,57 @@ async function* framesOf(log: LockedFile, pageSize: number): AsyncGenerator<Buff
   }
 }
 
-/** Reads up to the first frame that is torn or from an earlier use. Undefined without a commit. */
-export async function readCommits(
-  log: LockedFile,
-  maxFrames = Infinity,
-): Promise<Commits | undefined> {
+interface Header {
+  readonly isBigEndian: boolean;
+  readonly pageSize: number;
+  readonly salt: Buffer;
+  readonly checksum: Checksum;
+}
+
+async function headerOf(log: LockedFile): Promise<Header | undefined> {
   const header = await log.read(0, HEADER.bytes);
   if (header.length < HEADER.bytes || (header.readUInt32BE(0) & ~1) !== MAGIC) return undefined;
   const isBigEndian = header.readUInt32BE(0) !== MAGIC;
   const pageSize = header.readUInt32BE(HEADER.pageSize);
   const salt = header.subarray(HEADER.salt, HEADER.checksum);
-  let checksum = addChecksum([0, 0], header.subarray(0, HEADER.checksum), isBigEndian);
+  const checksum = addChecksum([0, 0], header.subarray(0, HEADER.checksum), isBigEndian);
   if (!isPageSize(pageSize) || !hasChecksum(header, HEADER.checksum, checksum)) return undefined;
+  return { isBigEndian, pageSize, salt, checksum };
+}
 
+const isOfThisUse = (frame: Buffer, { salt }: Header): boolean =>
+  salt.equals(frame.subarray(FRAME.salt, FRAME.checksum));
+
+function checksumAfter(frame: Buffer, before: Checksum, { isBigEndian }: Header): Checksum {
+  const withHeader = addChecksum(before, frame.subarray(0, FRAME.salt), isBigEndian);
+  return addChecksum(withHeader, frame.subarray(FRAME.bytes), isBigEndian);
+}
+
+/** Whether the first frame has another checksum than SQLite's. */
+export async function hasUnsoundFrame(log: LockedFile): Promise<boolean> {
+  const header = await headerOf(log);
+  if (!header) return false;
+  const { value: frame } = await framesOf(log, header.pageSize).next();
+  if (!frame || !isOfThisUse(frame, header)) return false;
+  return !hasChecksum(frame, FRAME.checksum, checksumAfter(frame, header.checksum, header));
+}
+
+/** Reads up to the first frame that is torn or from an earlier use. Undefined without a commit. */
+export async function readCommits(
+  log: LockedFile,
+  maxFrames = Infinity,
+): Promise<Commits | undefined> {
+  const header = await headerOf(log);
+  if (!header) return undefined;
+  const { pageSize } = header;
+  let { checksum } = header;
   const pages: number[] = [];
   let last: { frames: number; databasePages: number } | undefined;
   for await (const frame of framesOf(log, pageSize)) {
     const page = frame.readUInt32BE(FRAME.page);
     if (pages.length === maxFrames || page === 0) break;
-    if (!salt.equals(frame.subarray(FRAME.salt, FRAME.checksum))) break;
-    checksum = addChecksum(checksum, frame.subarray(0, FRAME.salt), isBigEndian);
-    checksum = addChecksum(checksum, frame.subarray(FRAME.bytes), isBigEndian);
+    if (!isOfThisUse(frame, header)) break;
+    checksum = checksumAfter(frame, checksum, header);
     if (!hasChecksum(frame, FRAME.checksum, checksum)) break;
     pages.push(page);
     const databasePages = frame.readUInt32BE(FRAME.pagesAfterCommit);

@@ -1,0 +1,3 @@
+.output /dev/null
+pragma key='secret';
+.output stdout
