@@ -86,6 +86,22 @@ test("nested parts, a mount inside and a single file are patched, without work f
     })
   ));
 
+test("a backup has a mapped write on a tmpfs, also if the file is closed by then", () =>
+  withBackups((world) =>
+    withFolder(async (root, sh) => {
+      const backup = { ...world.backup, others: [`${root}/ram`] };
+      await sh("mkdir ram; mount -t tmpfs none ram; printf old >ram/f");
+      const parent = await world.backups.readAhead(backup, signal);
+      // After a read, the page is mapped for writing, so the write sets no time.
+      await sh(`python3 -c 'import mmap
+page = mmap.mmap(__import__("os").open("ram/f", 2), 0)
+page[0]
+page[0:3] = b"new"'`);
+      const { snapshot } = await world.backups.save(backup, "freeze", parent, signal);
+      assert.equal(await resticOf(world)(`dump ${snapshot} ${root}/ram/f`), "new");
+    })
+  ));
+
 test("a write that the kernel has not reported makes no snapshot, and is in the next attempt", () =>
   withBackups(async (world) => {
     const { engine, backups, backup, data } = world;

@@ -6,7 +6,7 @@
 import { abortable } from "@/src/base/abortable.ts";
 import { type BytePath, bytePath, textPath } from "../../disks/adapters/byte_paths.ts";
 import { FileCalls } from "../../disks/adapters/file_calls.ts";
-import { MARGIN_MS } from "../../disks/adapters/file_systems.ts";
+import { MARGIN_MS, mountsOf } from "../../disks/adapters/file_systems.ts";
 import { mountOf, readMounts } from "../../disks/adapters/mounts.ts";
 import { type Entry, walk } from "../../disks/adapters/walk.ts";
 import { openFiles, type WritableFile } from "./writable_files.ts";
@@ -61,10 +61,6 @@ export class WriteBarrier {
     return this.#lockless.has(id) && Math.abs(this.atMs - ctimeMs) < LOCKLESS_WRITE_MS;
   }
 
-  isMapped({ id }: StampedFile): boolean {
-    return this.#open.get(id)?.isMapped ?? false;
-  }
-
   /** Waits for the write calls in the included files. */
   async wait(signal?: AbortSignal): Promise<void> {
     const ids = [...this.#included];
@@ -101,13 +97,15 @@ export async function awaitWrites(
 ): Promise<Set<BytePath>> {
   const barrier = await WriteBarrier.open(signal);
   const mounts = readMounts();
-  // No flush makes a mapped page of a tmpfs read-only.
-  const isOnTmpfs = (path: BytePath) => mountOf(mounts, textPath(path)).type === "tmpfs";
+  const hasTmpfs = paths.flatMap(mountsOf).some(({ type }) => type === "tmpfs");
+  // A write to a mapped page of a tmpfs sets no time, and the mapping can come and go unseen.
+  const isOnTmpfs = (path: BytePath) =>
+    hasTmpfs && mountOf(mounts, textPath(path)).type === "tmpfs";
   const unfinished = new Set<BytePath>();
   await walk(paths.map(bytePath), { only: ["-type", "f"], signal }, (entry) => {
     const file = stampedFile(entry);
     barrier.include(file);
-    if (barrier.mayOutlastWait(file) || (barrier.isMapped(file) && isOnTmpfs(entry.path))) {
+    if (barrier.mayOutlastWait(file) || isOnTmpfs(entry.path)) {
       unfinished.add(entry.path);
     }
   });

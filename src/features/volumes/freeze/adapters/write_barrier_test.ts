@@ -14,9 +14,12 @@ for (const type of ["disk", "tmpfs"]) {
         mkdir b/db; for name in mapped unmapped idle; do printf old >b/db/$name; done`);
       await using library = mapLibrary(root);
       await library.write("end");
-      const inDoubt = async () => [...await awaitWrites([`${root}/b`], signal)];
-      assert.deepEqual(await inDoubt(), [`${root}/b/db/mapped`]);
+      const inDoubt = async () => [...await awaitWrites([`${root}/b`], signal)].sort();
+      // On a tmpfs, a program can have written to a mapping and closed the file.
+      const always = type === "tmpfs" ? ["idle", "mapped", "unmapped"] : [];
+      const pathsOf = (names: string[]) => names.map((name) => `${root}/b/db/${name}`);
+      assert.deepEqual(await inDoubt(), pathsOf(type === "tmpfs" ? always : ["mapped"]));
       using _ = withoutMargin();
-      assert.deepEqual(await inDoubt(), type === "tmpfs" ? [`${root}/b/db/mapped`] : []);
+      assert.deepEqual(await inDoubt(), pathsOf(always));
     }));
 }
