@@ -26,7 +26,8 @@ export const verb = defineVerb({
       ).examples("fleet node drain --wait h2", "fleet node drain --wait --timeout 10m h2"),
   async run(context, [reference = ""], flags) {
     const { ID } = await getNode(context.client, reference);
-    const hasFailed = flags.moveVolumes && !await moveVolumes(context, ID);
+    const moved = flags.moveVolumes ? await moveVolumes(context, ID) : undefined;
+    const hasFailed = moved?.hasAllLeft === false;
     if (hasFailed && !flags.yes && !mayAsk(context.env, {})) {
       throw new FleetError(
         "conflict",
@@ -37,7 +38,7 @@ export const verb = defineVerb({
     // With `--move-volumes`, all data has left when the command returns.
     const movesApps = flags.moveVolumes &&
       drainMovesOf(await volumesForDrain(context.client, ID)).length > 0;
-    await drainOne(context, reference, movesApps ? { ...flags, wait: true } : flags);
+    await drainOne(context, reference, movesApps ? { ...flags, wait: true } : flags, moved?.tasks);
     return hasFailed ? EXIT.failed : EXIT.ok;
   },
 });

@@ -14,7 +14,7 @@ import { STACK_LABEL } from "@/src/core/stack/naming.ts";
 import { drainMovesOf, drainMoveText } from "@/src/features/volumes/listing/left_behind.model.ts";
 import type { DrainMove } from "@/src/features/volumes/inventory/volume_list.model.ts";
 import { volumesForDrain } from "./left_data.ts";
-import { tasksBefore, untilRunningAgain } from "../jobs/running_again.ts";
+import { type Before, tasksBefore, untilRunningAgain } from "../jobs/running_again.ts";
 import { dataNames } from "@/src/model/data/task_data.ts";
 import { putNode } from "./shared.ts";
 import { waitsForPerson } from "@/src/model/data/data_waits.ts";
@@ -41,30 +41,33 @@ export function addWaitFlags<F>(
     .value("--timeout <duration>", "End the wait with exit code 3 after this long", duration);
 }
 
-/** Drains a node; with `wait`, waits until the node has no tasks left. */
+/** Drains a node; with `wait`, waits until the node has no tasks left, and the `moved` ones run. */
 export async function drainOne(
   context: VerbContext,
   reference: string,
   flags: WaitFlags,
+  moved: Before = [],
 ): Promise<void> {
   const node = await getNode(context.client, reference);
   if (node.Spec.Availability !== "drain") {
     await putNode(context.client, node, { ...node.Spec, Availability: "drain" });
   }
   context.print(reference);
-  if (flags.wait) await waitUntilDrained(context, node.ID, flags);
+  if (flags.wait) await waitUntilDrained(context, node.ID, flags, moved);
 }
 
 /**
  * Waits until a drained node has no tasks left, and then says whether the node can be stopped.
  * Meanwhile, prints the remaining tasks and why they are still there. Ctrl-C ends the wait, not the
  * draining.
+ * @param moved the tasks whose data has left the node before the drain
  * @throws NotConvergedError when the timeout has passed, or a task cannot go on without its data
  */
 export async function waitUntilDrained(
   context: VerbContext,
   nodeId: string,
   flags: WaitFlags,
+  moved: Before = [],
 ): Promise<void> {
   const { env, client, print } = context;
   const deadline = flags.timeout ? env.now() + flags.timeout / NS_PER_MS : Infinity;
@@ -73,7 +76,7 @@ export async function waitUntilDrained(
   let leaving: ApiTask[] = [];
   const held = await interruptible(env, async (signal) => {
     const polling = { ...POLLING, signal };
-    leaving = await poll(env, polling, () => tasksOfLeavingApps(context, nodeId));
+    leaving = [...moved, ...await poll(env, polling, () => tasksOfLeavingApps(context, nodeId))];
     await poll(env, polling, async () => {
       const left = await leftOn(client, nodeId);
       if (left === "down" || left.length === 0) return;
@@ -173,10 +176,8 @@ async function tasksLeftOn(
   );
   const withData = here.filter((task) => task.ServiceID && mayHaveData(task));
   if (left.length === 0 && withData.length === 0) return [];
-  // An ended task's service may be gone, and a filter with its id would fail.
-  const filter: Record<string, string[]> = withData.length > 0
-    ? { "desired-state": ["ready", "running", "complete"] }
-    : { service: [...new Set(left.map((task) => task.ServiceID!))] };
+  // A task's service may be gone, and a filter with its id would fail.
+  const filter = { "desired-state": ["ready", "running", "complete"] };
   const all = await client.get<ApiTask[]>("/tasks", {
     query: { filters: filtersText([], filter) },
   });

@@ -119,6 +119,45 @@ Deno.test("a drained node is safe to stop only when its moved apps run again", a
   assert.match(err, /Running again: shop_db/);
 });
 
+Deno.test("a drain that has moved volumes waits until their services run again", async () => {
+  const task = {
+    ServiceID: "db",
+    Spec: { ContainerSpec: { Mounts } },
+    Status: { State: "running" },
+  };
+  let rows = [row("data")];
+  const failed = { ID: "db", Name: "db", State: "failed", Reason: "db does not start" };
+  await using agent = agentWith({
+    "/fleet/volumes": () => ({ Volumes: rows }),
+    "/fleet/volumes/data/move": () => (rows = [], { ID: "m", To: "h2" }),
+    "/fleet/volumes/data": () => ({ LastMove: { ID: "m" } }),
+    "/tasks": () => rows.length > 0 ? [task] : [],
+    "/services": () => [{ ID: "db", Spec: { Name: "db", Mode: { Replicated: {} } } }],
+    "/fleet/operations": () => ({ Result: "done", Warnings: [], Services: [failed] }),
+  });
+  const args = ["node", "drain", "--wait", "--move-volumes", "h1"];
+  const { code, out, err } = await runFleet(args, { host: agent.host });
+  assert.equal(code, 3, err);
+  assert.match(err, /the data has moved, but db does not start/);
+  assert.doesNotMatch(out, /safe to stop/);
+});
+
+Deno.test("a drain waits for the task of a service that was just removed", async () => {
+  const task = { ...TASKS[0]!, ServiceID: "gone", DesiredState: "remove", Spec: {} };
+  let polls = 0;
+  await using agent = new FakeAgent((request) => {
+    if (request.path !== "/tasks") return answerFixture(request);
+    const filters = JSON.stringify(request.query);
+    if (filters.includes("gone")) return refusal(404, "service gone not found");
+    return filters.includes(H1) && ++polls < 2 ? [{ ...task, Status: { State: "running" } }] : [];
+  });
+  const { code, out, err } = await runFleet(["node", "drain", "--wait", "h1"], {
+    host: agent.host,
+  });
+  assert.equal(code, 0, err);
+  assert.match(out, /1 task left: .*\(stops\)\nh1 is drained/);
+});
+
 Deno.test("a wait ends with the reason if an app cannot leave", async () => {
   const DrainMove = { Stack: "shop", State: "stays", Problem: "no other node is active" } as const;
   await using agent = agentWith({
