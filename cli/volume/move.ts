@@ -17,6 +17,7 @@ interface Begun {
   readonly Splits?: string;
   /** Says which of the target's own data the move sets aside. */
   readonly SetsAside?: string;
+  readonly Warning?: string;
   readonly Kept?: { readonly Node: string; readonly ForMs: number };
 }
 
@@ -77,7 +78,7 @@ export async function moveTo(
   },
 ): Promise<readonly string[]> {
   const { client } = context;
-  const { ID, To, With = [], Kept, Splits, SetsAside } = await client.post<Begun>(
+  const { ID, To, With = [], Kept, Splits, SetsAside, Warning } = await client.post<Begun>(
     `/fleet/volumes/${segment(name)}/move`,
     {
       body: {
@@ -91,6 +92,7 @@ export async function moveTo(
     context.warn(`${name} moves together with ${With.map(dataTitle).join(", ")}`);
   }
   if (SetsAside) context.warn(SetsAside);
+  if (Warning) context.warn(Warning);
   if (Splits && to !== undefined) {
     const command = `fleet stack move ${shellWord(Splits)} ${shellWord(to)}`;
     context.warn(`The rest of ${Splits} stays where it is; to move all of it: ${command}`);

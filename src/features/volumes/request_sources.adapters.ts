@@ -71,7 +71,10 @@ async function replaceParts(
   if (kind === "checkpoint") return await checkpoints.replace(step, request, caller);
   // This adopts the data of a move, or the standby copies.
   if (kind === "incoming" || kind === "copies") {
-    return await volumes.received.adoptAll(step, kind, request, caller);
+    return await volumes.received.adoptAll(step, kind, {
+      ...request,
+      pathsOfOtherApps: ofOtherApps,
+    }, caller);
   }
   // The source is set-aside data or a backup. The cluster cannot stop a host's program either.
   if (isBeforeStop) {

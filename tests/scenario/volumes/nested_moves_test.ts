@@ -2,6 +2,10 @@
 import assert from "node:assert/strict";
 import { planDrainMove } from "@/src/features/volumes/moves/core/own_move_plans.ts";
 import { Cluster } from "./standby_cluster.ts";
+import { resultLines } from "@/src/base/http/result_lines.ts";
+import { VolumeWork } from "@/src/features/volumes/jobs/volume_work.leader.ts";
+import { MovedData } from "@/src/features/volumes/moves/leader/moved_data.ts";
+import { adoptCopies } from "@/src/features/volumes/standby/leader/adopt_copies.ts";
 
 const ARR = { arr: "volumes: [/srv/lib:/lib]" };
 const EMPTIES_PLEX =
@@ -43,6 +47,65 @@ Deno.test("a stopped reader keeps its folder too, also without data of its own",
   await cluster.run();
   assert.throws(() => startMove(cluster), EMPTIES_PLEX);
 });
+
+Deno.test("a folder stays while it has the data of an app that is down", async () => {
+  const cluster = await new Cluster().up(ARR);
+  await cluster.up({ pad: "volumes: [/srv/lib/pad:/d]" }, "x:1", "pad");
+  cluster.perform("service.remove", { id: cluster.store.byName("service", "pad_pad")!.ID });
+  await cluster.run();
+  assert.throws(() => startMove(cluster), /\/srv\/lib\/pad on n1 belongs to pad/);
+});
+
+function deployFrom(cluster: Cluster, Stack: string, Path: string, Node: string): void {
+  const Folder = { Path, Home: "/root", Origin: { Node, IsTrusted: true } };
+  const facts = { Time: "", Author: "", File: "", Warnings: [], Output: "" };
+  const version = { ...facts, ID: `${Stack}.1`, Stack, Number: 1, Folder };
+  cluster.write((tx) => tx.create("version", version));
+}
+
+for (const node of ["n1", "n2"]) {
+  Deno.test(`a move takes no project of another app on ${node} away`, async () => {
+    const cluster = await new Cluster().up(ARR);
+    deployFrom(cluster, "site", "/srv/lib/site", node);
+    assert.throws(() => startMove(cluster), RegExp(`/srv/lib/site on ${node} belongs to site`));
+  });
+}
+
+Deno.test("a failover leaves the project of another app on its node as it is", async () => {
+  const cluster = await (await new Cluster().up(ARR)).withStandby();
+  deployFrom(cluster, "site", "/srv/lib/site", "n2");
+  await cluster.cutPower();
+  const ask = (_: string, path: string) => {
+    assert.match(
+      decodeURIComponent(path),
+      /"ofOtherApps":\[{"name":"\/srv\/lib","inner":"\/site"}/,
+    );
+    return Promise.resolve(resultLines(() => Promise.resolve([])));
+  };
+  const { store, clock } = cluster;
+  const limits = { attempts: 1, retryMs: 0, stopMs: 0 };
+  const link = { store, clock, ask, limits, signal: new AbortController().signal };
+  await adoptCopies(link, { nodeId: "n2", at: "" }, ["/srv/lib"]);
+});
+
+for (const project of ["/srv/lib", "/srv"]) {
+  Deno.test(`a move empties a folder only if it is not the project's (${project})`, async () => {
+    const cluster = await new Cluster().up(ARR);
+    deployFrom(cluster, "s", project, "n1");
+    const { Moves: [started], Warnings } = startMove(cluster);
+    await finish(cluster, started!);
+    const asked: string[] = [];
+    const ask = (_: string, path: string) => {
+      asked.push(path.split("?")[0]!);
+      return Promise.resolve(resultLines(() => Promise.resolve(null)));
+    };
+    const clock = Object.assign(cluster.clock, { now: () => cluster.nowMs });
+    const work = new VolumeWork({ store: cluster.store, clock, ask } as never);
+    await new MovedData(work).askSources(new AbortController().signal);
+    assert.deepEqual(asked, project === "/srv" ? ["data-leave"] : []);
+    assert.equal(/edits on n1 no longer reach/.test(Warnings.join()), project !== "/srv");
+  });
+}
 
 Deno.test("a drain takes no folder from a reader that waits for the node", async () => {
   const cluster = await (await withPlex("/srv/lib/tv:/tv:ro")).withStandby();

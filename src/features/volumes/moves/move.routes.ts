@@ -23,6 +23,7 @@ import { endsJudging, isOnlyWatched } from "@/src/features/stacks/versions/model
 import { roomForMove } from "./room_for_move.calls.ts";
 import { checkStackExists } from "../inventory/core/stack_data.ts";
 import { nodeLink } from "@/src/api/node_answer.ts";
+import { projectWarning } from "../inventory/core/inner_folders.ts";
 
 const MoveBody = obj({ From: opt(str), To: opt(str), ForDrain: opt(bool) });
 const StackMoveBody = obj({ Node: str, DryRun: opt(bool) });
@@ -109,11 +110,14 @@ function startedMove(view: View, name: string, id: string, to: string) {
   const project = projectOfData(view, name, source?.ID ?? "");
   const splitsProject = projectData(view, project)
     .some((data) => data.nodeId !== to && !moving.some(({ ID }) => ID === data.name));
+  const Warning = source && projectWarning(view, [name, ...With], source.ID);
   return {
     ID: id,
     To: nameOfNode(view, to),
+    ...(Warning && { Warning }),
     ...(With.length > 0 ? { With } : {}),
-    ...(source && { Kept: { Node: nameOfNode(view, source.ID), ForMs: MOVED_KEPT_MS } }),
+    ...(source && !Warning &&
+      { Kept: { Node: nameOfNode(view, source.ID), ForMs: MOVED_KEPT_MS } }),
     ...(splitsProject && project !== undefined && { Splits: project }),
   };
 }

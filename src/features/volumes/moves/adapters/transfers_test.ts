@@ -155,6 +155,16 @@ for (
     }));
 }
 
+Deno.test("a failover leaves the folder of another app inside the data as it is", () =>
+  withNodes(async ({ data, target, copy }) => {
+    await sh(`cd ${data}; mkdir site; printf copied >f; printf copied >site/f`);
+    await copy(data);
+    await sh(`cd ${data}; printf own >f; printf own >site/f`);
+    const request = { at: AT, parts: [{ name: data }], pathsOfOtherApps: [`${data}/site`] };
+    await target.received.adoptAll("replace", "copies", request, signal);
+    assert.deepEqual([read(`${data}/f`), read(`${data}/site/f`)], ["copied", "own"]);
+  }));
+
 Deno.test("a link to the outside is sent as a link", () =>
   withNodes(async ({ root, data, copy, place }) => {
     await sh(

@@ -28,6 +28,7 @@ import { outsideWarnings } from "@/src/core/data/location/outside_containers.ts"
 import { moveLines, subnetAdvice } from "./stack_move_lines.ts";
 import { restOfProject } from "./rest_of_project.ts";
 import type { StackMoveAnswer } from "../stack_move.model.ts";
+import { projectWarning } from "../../inventory/core/inner_folders.ts";
 
 /**
  * Starts one move for each node that has data, unless any of them is refused. Data stays if a
@@ -76,13 +77,14 @@ export function tryStackMove(
   if (lines.length > 0) {
     lines.push(...unbound.map((name) => `service ${name}: has no data to follow`));
   }
+  const ofProjects = nodeMoves.flatMap(({ names, from }) => projectWarning(tx, names, from) ?? []);
   const homeFollowers = withoutData.Project?.Followers ?? [];
   lines.push(...adviceLines(tx, request, [...dataFollowers, ...homeFollowers].sort()));
   return {
     ...withoutData,
     Moves,
     Lines: lines,
-    Warnings: [...started.warnings, ...withoutData.Warnings],
+    Warnings: [...started.warnings, ...ofProjects, ...withoutData.Warnings],
     Problems: [...new Set([...obstacles, ...started.problems])],
   };
 }

@@ -23,6 +23,7 @@ import {
   checkSource,
   checkStillData,
 } from "./move_checks.ts";
+import { checkNoOtherApp } from "../../inventory/core/inner_folders.ts";
 
 type MoveRequest = ControlArgs<"volume.move"> & {
   /** Given for the move of a drain, and for an app's return to its home. */
@@ -59,6 +60,7 @@ export function moveVolume(
   for (const companion of names) checkSource(tx, companion, place.NodeID, names);
   checkNoReaderLeft(tx, names, { From: place.NodeID, To: target.ID, Cause: cause });
   checkPartReadersFollow(tx, names, { from: place.NodeID, to: target });
+  checkNoOtherApp(tx, names, { From: place.NodeID, To: target.ID });
   const isChosen = from !== undefined && to !== undefined;
   const id = newId();
   for (const companion of names) {

@@ -35,6 +35,7 @@ import { leavingServices } from "../core/leaving_services.ts";
 import { checkHostPaths } from "./host_paths.ts";
 import { checkNoReaderLeft } from "../core/left_readers.ts";
 import { checkStillData } from "../core/move_checks.ts";
+import { checkNoOtherApp } from "../../inventory/core/inner_folders.ts";
 
 /**
  * Maximum number of copy passes while the tasks are still running. No further pass follows one that
@@ -208,8 +209,9 @@ export async function switchToTarget(running: RunningMove): Promise<number> {
   if (names.length === 0) return 0;
   const { bytes, labels } = await whenSourceIsUnused(() => sendPass(running, names, "unused"));
   checkStillData(running.work.options.store, running.names, from);
-  // A reader can have been deployed during the copy.
+  // A reader or another app can have been deployed during the copy.
   checkNoReaderLeft(running.work.options.store, running.names, running.move);
+  checkNoOtherApp(running.work.options.store, running.names, running.move);
   // A mount can have outgrown the limits while the tasks stopped.
   await refuseOlderFiles(running);
   // The source notes what it has sent, so that it can later set exactly that data aside.

@@ -9,6 +9,7 @@ import { DATA_CALLS } from "../../jobs/data_calls.model.ts";
 import { noteFailure, type VolumeWork } from "../../jobs/volume_work.leader.ts";
 import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
 import { isSharedFolder } from "@/src/core/data/location/current_data.ts";
+import { stayingWithProject } from "../../inventory/core/inner_folders.ts";
 
 const ASK_EVERY_MS = 60_000;
 
@@ -79,6 +80,8 @@ export class MovedData {
       // A label can have come since the move. The source's folder is then in use again.
       if (isSharedFolder(store, name)) continue;
       const { ID: id, From: from } = volume.LastMove!;
+      const moved = recent.filter((other) => store.get("volume", other)?.LastMove?.ID === id);
+      if (stayingWithProject(store, moved, from).includes(name)) continue;
       const source = store.get("node", from);
       const mustKeep = hasLostMovedWrites(volume);
       const request = `${id} ${mustKeep}`;

@@ -32,6 +32,10 @@ import type { Faults } from "@/src/base/faults.ts";
 import { adoptionJob } from "./adoption_job.ts";
 import { deleteLeftovers, type ListedAside, measureLeftovers } from "./leftover_data.ts";
 
+type Adoption =
+  & Pick<ReplaceRequest, "at" | "parts" | "sparesUnique">
+  & Pick<Replacement, "pathsOfOtherApps">;
+
 /**
  * The volume data that this node keeps beside the engine's volumes: incoming moves and restores,
  * standby copies, and old data that was set aside.
@@ -148,10 +152,10 @@ export class ReceivedData {
   async adoptAll(
     step: ReplaceStep,
     store: Store,
-    request: Pick<ReplaceRequest, "at" | "parts" | "sparesUnique">,
+    request: Adoption,
     signal: AbortSignal,
   ): Promise<PartResult[]> {
-    const { at, parts } = request;
+    const { at, parts, pathsOfOtherApps = [] } = request;
     const directories = new Map<string, string>();
     for (const { name } of parts) {
       directories.set(name, await this.#stores.directory(store, name, signal));
@@ -163,7 +167,12 @@ export class ReceivedData {
       await job.beforeSwap?.(trees, locked);
       if (store === "incoming") spareNames = await this.#checkPresent(request, job.names, locked);
     };
-    const results = await this.replace(step, { ...job, beforeSwap }, signal, store);
+    const results = await this.replace(
+      step,
+      { ...job, beforeSwap, pathsOfOtherApps },
+      signal,
+      store,
+    );
     const own = await this.#stores.ownFolder(signal);
     for (const aside of spareNames.length > 0 ? listAside(own) : []) {
       if (spareNames.some((name) => aside.id === `${name}@${at}`)) amendNote(aside, movedNote());

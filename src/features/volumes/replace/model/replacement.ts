@@ -53,7 +53,7 @@ export const ReplaceRequest = obj({
   access: opt(UncheckedAccess),
   /** The backup repository, if it is a folder. Its files stay as they are unless the data moves. */
   repository: opt(str),
-  /** The folders that a restore leaves as they are. Their apps may keep running. */
+  /** The folders that a restore or a failover leaves as they are. Their apps may keep running. */
   ofOtherApps: opt(list(InnerFolder)),
   /** Consent to delete the files that differ, on a disk without room to set them aside. */
   mayOverwrite: opt(bool),

@@ -8,6 +8,7 @@ import { timeMs, timeText } from "@/src/model/meta.ts";
 import type { View } from "@/src/model/view.ts";
 import type { JobLink } from "../../jobs/job_link.calls.ts";
 import { replaceOnNodes } from "../../replace/calls/replace_steps.ts";
+import { foldersOfOthers } from "../../inventory/core/inner_folders.ts";
 
 /**
  * The copies that a failover has chosen, and that a ready node must still put in place. `at` is the
@@ -27,13 +28,17 @@ export function pendingAdoptions(view: View): { name: string; nodeId: string; at
   );
 }
 
-/** Makes the node's copies the data of their volumes. */
+/** Makes the node's copies the data of their volumes. Other apps' folders in them stay. */
 export async function adoptCopies(
   link: JobLink,
   { nodeId, at }: { readonly nodeId: string; readonly at: string },
   names: readonly string[],
 ): Promise<void> {
-  const request = { at, source: "copies", parts: names.map((name) => ({ name })) } as const;
+  const parts = names.map((name) => ({ name }));
+  const ofOtherApps = foldersOfOthers(link.store, names, { nodeId, usedOn: nodeId })
+    .filter(({ inner }) => inner !== "")
+    .map(({ name, inner }) => ({ name, inner }));
+  const request = { at, source: "copies", parts, ofOtherApps } as const;
   await replaceOnNodes(link, "replace", [{ nodeId, request }]);
 }
 
