@@ -163,23 +163,20 @@ async function walk(t: Deno.TestContext, lab: FleetLab, folder: string): Promise
   });
 
   await t.step("a manager loses its power when its executable has been replaced", async () => {
-    assert.deepEqual(await failedPages(), []);
     const child = beginUpgrade();
-    try {
-      await until("h2 is replaced", () => exists(`${folder}/h2/fleet.previous`), UPGRADE_MS, 50);
-      await lab.host("h2").crash();
-    } finally {
-      await child[Symbol.asyncDispose]();
-    }
+    const isReplaced = () => exists(`${folder}/h2/fleet.previous`);
+    await until("h2 is replaced", isReplaced, UPGRADE_MS, 50).finally(() => child[Symbol.asyncDispose]());
+    const cutAt = new Date().toISOString();
+    await lab.host("h2").crash();
     await lab.host("h2").boot();
     await lab.host("h2").startEngine();
     await start("h2");
     await untilServed(lab);
-    // Until now, some pages were sent to the container on h2.
-    await failedPages();
+    // Since the cut, some requests have gone to the container on h2. Each line begins with its time.
+    assert.deepEqual((await failedPages()).filter((line) => line < cutAt), []);
   });
 
-  await t.step("another command continues the upgrade", async () => {
+  await t.step("another command finishes the upgrade", async () => {
     // The killed command may already have started to upgrade the next node. A new command is then
     // refused, and its message advises to run it again.
     let said = "";
