@@ -32,7 +32,7 @@ export type ErrorKind =
 /** A likely cause of an error that its kind does not tell. `fleet doctor` gives advice on it. */
 export type Suspect = "clock";
 
-/** What code needs to know beyond a failure's kind. Nodes of 0.2.0 and older send no facts. */
+/** What code needs to know beyond a failure's kind. */
 export interface ErrorFacts {
   readonly suspect?: Suspect | undefined;
   /** The manager does not lead and has proposed nothing, so the next leader can get the write. */

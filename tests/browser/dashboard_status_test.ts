@@ -2,13 +2,11 @@
 import assert from "node:assert/strict";
 import { bundleUi } from "@/scripts/bundle_ui.ts";
 import { fromRoot } from "@/scripts/run.ts";
-import { DATA_LEVEL } from "@/src/model/data/volume.ts";
-import { levelsOf } from "@/src/model/levels.ts";
-import { FEATURES } from "@/src/wiring/features.ts";
 import { violations } from "./support/accessibility.ts";
 import { launchBrowser, newPage } from "./support/browser.ts";
 import { openLoaded, type PageWorld, pageWorld } from "./support/page_world.ts";
 import { deploySamples } from "./support/sample_cluster.ts";
+import { OWN_LEVELS } from "@/src/model/upgrade/format.ts";
 
 const SHOTS = fromRoot("dist/screenshots");
 
@@ -35,7 +33,7 @@ function prepareStandby(world: PageWorld): void {
 function describeNodes(world: PageWorld, Volumes: { Level: number; Problem?: string }): void {
   world.write((tx) => {
     for (const node of [...tx.all("node")]) {
-      const Description = { ...node.Description, Volumes, Levels: levelsOf(FEATURES) };
+      const Description = { ...node.Description, Volumes, Levels: OWN_LEVELS };
       tx.update("node", { ...node, Role: "manager", Description });
     }
   });
@@ -47,7 +45,7 @@ Deno.test("the dashboard shows each app's outlook, and switches its standby", as
   const world = await pageWorld();
   const browser = await launchBrowser();
   try {
-    describeNodes(world, { Level: DATA_LEVEL });
+    describeNodes(world, {});
     await world.send("POST", "/fleet/policy", { Volumes: "stay" });
     await deploySamples(world);
     const context = await browser.newContext({ viewport: { width: 1280, height: 860 } });
@@ -80,7 +78,7 @@ Deno.test("the dashboard shows each app's outlook, and switches its standby", as
     });
 
     await t.step("the card names what prevents a standby, and the switch ends it", async () => {
-      describeNodes(world, { Level: DATA_LEVEL, Problem: "rsync is missing" });
+      describeNodes(world, { Problem: "rsync is missing" });
       await openLoaded(page, world, "#/stack/shop");
       await flip("Turn on");
       await page.waitForSelector("[data-standby=prevented]:has-text('rsync is missing')");

@@ -6,16 +6,15 @@ import type { ControlArgs } from "@/src/core/control/methods.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
 import { advance } from "@/src/features/stacks/deploy/core/deployment_step.ts";
 import type { Write } from "@/src/features/stacks/writes/write.model.ts";
-import { levelsOf } from "@/src/model/levels.ts";
 import { timeText } from "@/src/model/meta.ts";
 import type { Node } from "@/src/model/nodes/node.ts";
 import type { Service } from "@/src/model/services/service.ts";
-import { FEATURES } from "@/src/wiring/features.ts";
 import { api } from "../scenario/cluster_api.ts";
 import { makeTask } from "./make_task.ts";
 import { advanceOperations } from "@/src/features/stacks/operations/core/records.ts";
 import { wantsNoTasks } from "@/src/model/services/stopped.ts";
 import { isOnlyCreated } from "@/src/model/containers/kept_containers.ts";
+import { OWN_LEVELS } from "@/src/model/upgrade/format.ts";
 
 /** The paths that the front passes to the engine. */
 const ENGINE_PATH = /^\/(containers|images|distribution|volumes)\b/;
@@ -69,7 +68,7 @@ export class CliCluster implements AsyncDisposable {
       return result;
     };
     this.describe({
-      ...{ Hostname: "h1", Levels: levelsOf(FEATURES) },
+      ...{ Hostname: "h1", Levels: OWN_LEVELS },
       Platform: { Architecture: "x86_64", OS: "linux" },
       Resources: { NanoCPUs: 8e9, MemoryBytes: 2 ** 34 },
     });

@@ -1,15 +1,14 @@
 import { nodesToAsk } from "@/src/core/data/location/nodes_to_ask.ts";
 import { dataNote } from "@/src/core/data/waits/data_flaws.ts";
-import { levelsOf } from "@/src/model/levels.ts";
 import type { Mount } from "@/src/model/containers/container_spec.ts";
 import { timeText } from "@/src/model/meta.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import { dataMounts, isFolder } from "@/src/model/data/task_data.ts";
-import { DATA_LEVEL, type NodeData, type VolumePolicy } from "@/src/model/data/volume.ts";
+import type { NodeData, VolumePolicy } from "@/src/model/data/volume.ts";
 import { dataAdvice } from "@/src/model/data/data_waits.ts";
 import { TestCluster, type Work } from "./test_cluster.ts";
-import { FEATURES } from "@/src/wiring/features.ts";
+import { OWN_LEVELS } from "@/src/model/upgrade/format.ts";
 
 /** Mounts as in `docker run -v`: `data`, `/srv/db`, `data:ro`. */
 const mounts = (...sources: string[]): Mount[] =>
@@ -40,7 +39,7 @@ export class DataCluster extends TestCluster {
   join(id: string, disk = new Map<string, NodeData>(), Hostname = id): void {
     this.disks.set(id, disk);
     this.addNode(id, {
-      Description: { Hostname, Levels: levelsOf(FEATURES), Volumes: { Level: DATA_LEVEL } },
+      Description: { Hostname, Levels: OWN_LEVELS, Volumes: {} },
     });
   }
 

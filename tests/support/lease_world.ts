@@ -3,12 +3,10 @@ import { FleetError } from "@/src/base/errors.ts";
 import { resultLines } from "@/src/base/http/result_lines.ts";
 import { silentLogger as logger } from "@/src/base/log.ts";
 import { SeededRandom } from "@/src/base/random.ts";
-import { levelsOf } from "@/src/model/levels.ts";
 import { timeText } from "@/src/model/meta.ts";
 import type { MachineProbe } from "@/src/model/networks/machine_probe.ts";
 import type { Node } from "@/src/model/nodes/node.ts";
 import type { Task, TaskStatus } from "@/src/model/tasks/task.ts";
-import { DATA_LEVEL } from "@/src/model/data/volume.ts";
 import { type Deadline, MemoryLeaseStorage } from "@/src/roles/agent/lease_ports.ts";
 import { holdLeaseWithoutAgent } from "@/src/roles/agent/lease_stand_in.ts";
 import { NodeLeases } from "@/src/roles/agent/node_leases.ts";
@@ -21,7 +19,7 @@ import { AsyncTime } from "../sim/control/async_time.ts";
 import { FakeExecutor } from "./fake_executor.ts";
 import { MemoryWitnessDoors } from "./memory_witness_doors.ts";
 import { VolumeWorld } from "./volume_world.ts";
-import { FEATURES } from "@/src/wiring/features.ts";
+import { OWN_LEVELS } from "@/src/model/upgrade/format.ts";
 
 interface Machine {
   readonly executor: FakeExecutor;
@@ -64,7 +62,7 @@ export class LeaseWorld {
     this.task = { ...[...world.store.all("task")][0]!, DesiredState: "running" };
     for (const id of this.ids) {
       this.change(id, {
-        Description: { Hostname: id, Levels: levelsOf(FEATURES), Volumes: { Level: DATA_LEVEL } },
+        Description: { Hostname: id, Levels: OWN_LEVELS, Volumes: {} },
       });
       const [storage, store] = [new MemoryLeaseStorage(), new MemoryTaskStore()];
       this.machines.set(id, { executor: new FakeExecutor(), storage, store, deadlines: [] });

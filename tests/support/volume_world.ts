@@ -3,7 +3,6 @@ import { perform } from "@/src/core/control/perform.ts";
 import { schedule } from "@/src/core/scheduler/scheduler.ts";
 import { MemoryStore } from "@/src/core/store/memory_store.ts";
 import { Transaction } from "@/src/core/store/transaction.ts";
-import { levelsOf } from "@/src/model/levels.ts";
 import { timeText } from "@/src/model/meta.ts";
 import type { Node } from "@/src/model/nodes/node.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
@@ -11,6 +10,7 @@ import { isFolder } from "@/src/model/data/task_data.ts";
 import type { Change } from "@/src/model/view.ts";
 import { makeTask } from "./make_task.ts";
 import { FEATURES } from "@/src/wiring/features.ts";
+import { OWN_LEVELS } from "@/src/model/upgrade/format.ts";
 
 export const NOW = Date.UTC(2026, 0, 1, 14, 2);
 export const META = { Version: { Index: 0 }, CreatedAt: timeText(NOW), UpdatedAt: timeText(NOW) };
@@ -30,7 +30,7 @@ export class VolumeWorld {
         Spec: {},
         Role: "worker",
         Status: { State: "ready" },
-        Description: { Hostname: ID, Levels: levelsOf(FEATURES), Volumes: {} },
+        Description: { Hostname: ID, Levels: OWN_LEVELS, Volumes: {} },
       };
       return { op: "create", table: "node", object };
     }));

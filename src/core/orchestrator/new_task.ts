@@ -41,8 +41,8 @@ export function newTask(
   const logDriver = service.Spec.TaskTemplate?.LogDriver ??
     clusterOf(view)?.Spec.TaskDefaults?.LogDriver;
   const attachments = attachmentsOf(view, service);
-  const Originals = originalsOfNextTask(view, service);
-  const StoredEdits = editsOfNextTask(view, service);
+  const Originals = originalsOfNextTask(service);
+  const StoredEdits = editsOfNextTask(service);
   const now = timeText(nowMs);
   return {
     ID: situation.newId(),

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { ago, checked, node, service, task } from "@/tests/support/problem_state.ts";
-import { levelsOf } from "../../model/levels.ts";
 import { DATA_MOVES, INTERRUPTED } from "../../model/tasks/task.ts";
+import { OWN_LEVELS } from "../../model/upgrade/format.ts";
 
 const EXIT = { Err: "exit 1", ContainerStatus: { ContainerID: "c" } };
 const web = (tasks: object[], spec = {}, more = {}) =>
@@ -10,7 +10,7 @@ const web = (tasks: object[], spec = {}, more = {}) =>
 Deno.test("a lost node is removed by an exact name, after its demotion, and never by itself", () => {
   const twin = node("b", "ready", { Description: { Hostname: "ha" } });
   assert.match(checked({ node: [node("a", "down"), twin] }).ways.join(), /rm --force a$/);
-  const Description = { Hostname: "h2", Levels: levelsOf() };
+  const Description = { Hostname: "h2", Levels: OWN_LEVELS };
   const state = { node: [node("2", "down", { Spec: { Role: "manager" }, Description })] };
   assert.match(checked(state).ways.join(), /demote h2, then .* rm --force h2$/);
   assert.match(checked(state, { selfId: "2" }).ways.join(), /^look at its agent's log/);

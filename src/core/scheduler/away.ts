@@ -2,7 +2,7 @@
 import type { Volume } from "../../model/data/volume.ts";
 import { timeMs, timeText } from "../../model/meta.ts";
 import { isAwaited, type Node, nodeName } from "../../model/nodes/node.ts";
-import { type Away, keepsAway, type ProjectHome } from "../../model/stacks/project_home.ts";
+import type { Away, ProjectHome } from "../../model/stacks/project_home.ts";
 import type { View } from "../../model/view.ts";
 import { placeOn } from "../data/location/places.ts";
 import { projectData } from "../data/location/project_data.ts";
@@ -26,7 +26,7 @@ export function arrivedOn(
   stored: ProjectHome | undefined,
   { nodeId, cause, nowMs }: Arrival,
 ): ProjectHome {
-  if (!stored || !keepsAway(view)) return { NodeID: nodeId };
+  if (!stored) return { NodeID: nodeId };
   const { Away: away, Losses } = stored;
   const sameHome = { NodeID: nodeId, ...(Losses && { Losses }) };
   if (nodeId === (away?.HomeID ?? stored.NodeID)) return sameHome;

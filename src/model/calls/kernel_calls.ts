@@ -22,10 +22,9 @@ const relayedLimits = { jsonBytes: 1024 * KIB, timeoutMs: UNLIMITED };
  * The API relays these calls under `/fleet/self/` and `/fleet/nodes/ID/`. They have no time limit
  * here, because the API's client sets its own.
  */
-export const MACHINE_CALLS = callTable("kernel", {
+export const MACHINE_CALLS = callTable({
   /** The node's version of fleet, and its time. */
   about: {
-    level: 0,
     ...relayedLimits,
     args: noArgs,
     answer: obj({
@@ -39,31 +38,27 @@ export const MACHINE_CALLS = callTable("kernel", {
       RolledBack: text,
     }),
   },
-  health: { level: 0, ...relayedLimits, args: noArgs, answer: reportOf<Health>() },
+  health: { ...relayedLimits, args: noArgs, answer: reportOf<Health>() },
   /** Tests whether the node can connect to `address`. `why` is the reason of a failure. */
   reach: {
-    level: 0,
     ...relayedLimits,
     args: obj({ address: text }),
     answer: obj({ ok: bool, ms: maybe(num, 0), why: text, at: opt(str), tunnelled: opt(bool) }),
   },
   /** Makes the node answer the UDP packets of another node's `probe`, on the returned port. */
   echo: {
-    level: 0,
     ...relayedLimits,
     args: obj({ port: maybe(int, 0), local: text }),
     answer: obj({ Port: int }),
   },
   /** Sends UDP test packets from `local` to the `echo` of another node at `address`. */
   probe: {
-    level: 0,
     ...relayedLimits,
     args: obj({ address: text, mtu: opt(int), local: text }),
     answer: list(obj({ ok: bool, why: text, changed: opt(bool) })),
   },
   /** Installs another version of fleet on the node. */
   upgrade: {
-    level: 0,
     ...relayedLimits,
     method: "POST",
     args: obj({
@@ -81,36 +76,33 @@ export const MACHINE_CALLS = callTable("kernel", {
   },
   /** Changes the node's own address. */
   address: {
-    level: 2,
     ...relayedLimits,
     method: "POST",
     args: obj({ address: text, manager: flag, listenAddr: text, dataPathAddr: text }),
     answer: obj({ Address: str }),
   },
-  wireguard: { level: 2, ...relayedLimits, args: noArgs, answer: reportOf<Partial<TunnelState>>() },
+  wireguard: { ...relayedLimits, args: noArgs, answer: reportOf<Partial<TunnelState>>() },
   /** Tests the path of overlay networks from this node to the node `peer`. */
   overlay: {
-    level: 2,
     ...relayedLimits,
     args: obj({ peer: text }),
     answer: reportOf<OverlayPath>(),
   },
-  disks: { level: 3, ...relayedLimits, args: noArgs, answer: reportOf<UsedDisk[]>() },
+  disks: { ...relayedLimits, args: noArgs, answer: reportOf<UsedDisk[]>() },
 });
 
 const figureLimits = { jsonBytes: 256 * KIB, timeoutMs: 8_000 };
 const quickLimits = { jsonBytes: 4 * KIB, timeoutMs: 2_000 };
 
 /** The calls that managers make themselves, each with its own time limit. */
-export const KERNEL_CALLS = callTable("kernel", {
+export const KERNEL_CALLS = callTable({
   /** The last day's metrics of the node, or of one service on it. */
-  "day": { level: 1, ...figureLimits, args: obj({ service: opt(str) }), answer: DayFigures },
+  "day": { ...figureLimits, args: obj({ service: opt(str) }), answer: DayFigures },
   /**
    * Answers with a link that logs a person in to the dashboard. If `role` is empty, it answers with
    * the dashboard's plain address.
    */
   "dashboard": {
-    level: 1,
     ...quickLimits,
     args: obj({
       role: text,
@@ -126,26 +118,24 @@ export const KERNEL_CALLS = callTable("kernel", {
    * What the node and its services use now. `quick` is 0 or 1. With 1, the node answers sooner, and
    * CPU is an average over up to five minutes.
    */
-  "usage": { level: 3, ...figureLimits, args: obj({ quick: opt(int) }), answer: NodeUsage },
-  "has-container": { level: 3, ...figureLimits, args: obj({ name: str }), answer: bool },
+  "usage": { ...figureLimits, args: obj({ quick: opt(int) }), answer: NodeUsage },
+  "has-container": { ...figureLimits, args: obj({ name: str }), answer: bool },
   /**
    * Lists the logs that the node has saved of removed containers. Every node is asked, so a node
    * that does not answer delays all logs by the time limit, which is therefore short.
    */
   "saved-logs": {
-    level: 3,
     ...quickLimits,
     jsonBytes: 1024 * KIB,
     args: obj({ name: str }),
     answer: list(SavedLog),
   },
-  "saved-log": { level: 3, timeoutMs: 10_000, args: obj({ task: str }), answer: "bytes" },
+  "saved-log": { timeoutMs: 10_000, args: obj({ task: str }), answer: "bytes" },
   /**
    * Asks how the node's firewall treats these published ports. `subnets` are those of the routing
    * mesh, which the node may not have yet.
    */
   "firewall": {
-    level: 5,
     timeoutMs: 8_000,
     args: obj({ ports: list(GuardedPort), subnets: list(str) }),
     answer: list(PortRules),
@@ -153,16 +143,14 @@ export const KERNEL_CALLS = callTable("kernel", {
 });
 
 /** The calls about the dashboard that managers serve after `fleet ui enable`. */
-export const DASHBOARD_CALLS = callTable("kernel", {
+export const DASHBOARD_CALLS = callTable({
   "dashboard-state": {
-    level: 2,
     ...quickLimits,
     args: noArgs,
     answer: obj({ Fingerprint: opt(str), Problem: opt(str), OwnURL: opt(str) }),
   },
   /** Uses up a login link. */
   "dashboard-link": {
-    level: 2,
     ...quickLimits,
     args: obj({ secret: str }),
     answer: obj({

@@ -3,9 +3,9 @@ import { int, obj, str } from "../json.ts";
 import { LeaseState, LeaseTerms } from "../data/lease.ts";
 import { callTable, noAnswer, noArgs } from "./node_call.ts";
 
-const leaseCall = { level: 2, timeoutMs: 10_000 };
+const leaseCall = { timeoutMs: 10_000 };
 
-export const LEASE_CALLS = callTable("volumes", {
+export const LEASE_CALLS = callTable({
   /** Asks which lease the node holds. */
   "lease": { ...leaseCall, args: noArgs, answer: LeaseState },
   /**

@@ -12,8 +12,6 @@ import { mayCall } from "../upgrade/gate.ts";
 
 /** The declaration of one call. */
 interface Row {
-  /** Has no effect. */
-  readonly level?: number;
   /** Each field is a parameter of the query. Texts travel as they are, other values as JSON. */
   readonly args: v.GenericSchema & { readonly entries: v.ObjectEntries };
   /** Set if all arguments travel as JSON in the parameter `request`. */
@@ -38,16 +36,14 @@ interface Row {
 }
 
 export interface NodeCall extends Row {
-  readonly feature: string;
   readonly name: string;
 }
 
 /** Declares calls by their names on the wire. */
 export function callTable<const Rows extends Record<string, Row>>(
-  feature: string,
   rows: Rows,
 ): { readonly [Name in keyof Rows]: Rows[Name] & Omit<NodeCall, keyof Row> } {
-  const named = Object.entries(rows).map(([name, row]) => [name, { ...row, feature, name }]);
+  const named = Object.entries(rows).map(([name, row]) => [name, { ...row, name }]);
   return Object.fromEntries(named);
 }
 

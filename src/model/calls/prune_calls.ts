@@ -2,7 +2,7 @@
 import { list, str } from "../json.ts";
 import { callTable, noArgs } from "./node_call.ts";
 
-export const PRUNE_CALLS = callTable("volumes", {
+export const PRUNE_CALLS = callTable({
   /** The names of the node's data that may have writes which exist nowhere else. */
-  "data-unique": { level: 8, timeoutMs: 30_000, args: noArgs, answer: list(str) },
+  "data-unique": { timeoutMs: 30_000, args: noArgs, answer: list(str) },
 });

@@ -206,8 +206,7 @@ export const Cluster = obj({
   Policy: opt(Policy),
   /**
    * The percentage that applies while the policy has no `ImageCleanup`. Unlike that setting, it
-   * never removes an image that was pushed to the cluster. Absent in clusters that were created
-   * before 0.3.0.
+   * never removes an image that was pushed to the cluster. Without it, nodes remove no images.
    */
   DefaultImageCleanup: opt(uint),
   Rebalances: opt(list(RebalanceRequest)),

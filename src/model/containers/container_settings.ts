@@ -124,9 +124,6 @@ export type ContainerSettings = { readonly [K in SettingKey]?: Infer<typeof SCHE
 
 export const isSettingLabel = (name: string): boolean => name.startsWith(SETTING_PREFIX);
 
-export const hasSettings = (container: ContainerSpec | undefined): boolean =>
-  Object.keys(container?.Labels ?? {}).some(isSettingLabel);
-
 /** Says what is wrong with a setting, if anything is. */
 function settingProblem(key: string, value: unknown): string | undefined {
   if (!Object.hasOwn(SCHEMAS, key)) return "there is no such setting: remove the label";

@@ -12,9 +12,6 @@ import { resumedSpec } from "../services/stopped.ts";
 import type { Task } from "../tasks/task.ts";
 import type { View } from "../view.ts";
 
-/** The kernel's level that knows plain containers, and files in place. */
-export const PLAIN_LEVEL = 5;
-
 const isSingleComposeReplica = (spec: ServiceSpec): boolean =>
   followsCompose(spec.Labels) && modeOf(spec) === "replicated" &&
   runsOneTask(resumedSpec(spec) ?? spec);
@@ -34,8 +31,7 @@ export function isPlain(spec: ServiceSpec): boolean {
  * Whether the service's next container, in either form, can mount files straight from its project's
  * folder, instead of the copies that the cluster stores.
  */
-export const mountsInPlace = (_view: View, spec: ServiceSpec): boolean =>
-  isSingleComposeReplica(spec);
+export const mountsInPlace = (spec: ServiceSpec): boolean => isSingleComposeReplica(spec);
 
 /** The form of the containers that a service keeps across restarts; undefined if it keeps none. */
 export function formOf(view: View, serviceId: string): "plain" | "balanced" | undefined {

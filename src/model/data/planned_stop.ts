@@ -1,9 +1,6 @@
 /** The records of planned stops. */
 import { type Infer, int, list, obj, oneOf, opt, str } from "../json.ts";
 
-/** The level of the kernel and of the feature `volumes` that knows planned stops. */
-export const PLANNED_STOP_LEVEL = 6;
-
 /**
  * A shutdown gives up its last copy after this many failures. The attempts span 30 s, so a target
  * that has just died is down by the last one, and another node takes the copy.

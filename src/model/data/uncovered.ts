@@ -4,12 +4,6 @@
  */
 import { type Infer, obj, oneOf, opt, str } from "../json.ts";
 
-/**
- * The level of the features `volumes` and `updates` in 0.4.0. From it on, managers store these
- * records and the paths of data, and a restore need not stop tasks that only read the data.
- */
-export const COVER_LEVEL = 4;
-
 /** A volume or folder of an app that a backup or a checkpoint lacks. */
 export const Uncovered = obj({
   Name: str,

@@ -158,9 +158,6 @@ export const VolumePlace = obj({
 });
 export type VolumePlace = Infer<typeof VolumePlace>;
 
-/** The level that all managers need for a copy's `Costs`, and for intervals below a minute. */
-export const COPY_PACE_LEVEL = 7;
-
 /** What one standby copy has taken. */
 export const CopyCost = obj({
   /** From the time at which it should start until it had arrived, with any wait for its turn. */
@@ -334,12 +331,6 @@ export type VolumePolicy = typeof VOLUME_POLICIES[number];
  * the same on all nodes. All replicas use a listed volume together, on one node.
  */
 export const SHARED_DATA_LABEL = "io.fleet.volumes.shared";
-
-/**
- * The `Level` of a node that knows folders, handles all of a task's data at one moment, and stops
- * tasks before a failover. Nodes without a level handle single volumes only.
- */
-export const DATA_LEVEL = 2;
 
 /**
  * Why tasks must not start on a node's data. `missing`: the data is gone. `other`: it is gone, and

@@ -4,9 +4,7 @@
  */
 import { canonicalAddress, isIPv4 } from "../../base/addresses.ts";
 import { FleetError } from "../../base/errors.ts";
-import { linksOf } from "../services/links.ts";
 import { ownLabel } from "../labels/own_labels.ts";
-import { hasPortAddresses } from "../ports/port_addresses.ts";
 import type { ServiceSpec, TaskSpec } from "../services/service_spec.ts";
 import { filterValues } from "../../base/records.ts";
 
@@ -66,11 +64,6 @@ function usesOption(task: TaskSpec | undefined, names: readonly EndpointOption[]
  */
 export const hasFixedAddress = (task: TaskSpec | undefined): boolean =>
   usesOption(task, FIXED_OPTIONS);
-
-/** Whether the spec has network settings that a fleet older than 0.2.0 (level 2) would ignore. */
-export function hasNetworkSettings(task: TaskSpec | undefined): boolean {
-  return usesOption(task, ENDPOINT_OPTIONS) || hasPortAddresses(task) || linksOf(task).length > 0;
-}
 
 /**
  * Refuses malformed options, and a fixed address that two tasks could need at once.

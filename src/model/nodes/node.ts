@@ -113,7 +113,7 @@ export const VolumeSupport = obj({
   Problem: opt(str),
   /** Why the node cannot back up volumes; absent when it can. */
   BackupProblem: opt(str),
-  /** How much of the handling of data the node knows; see `DATA_LEVEL` in `volume.ts`. */
+  /** Only for the upgrade; see `VOLUME_SUPPORT`. */
   Level: opt(int),
   StoppedCopies: opt(list(StoppedCopy)),
 });

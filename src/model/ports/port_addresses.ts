@@ -5,7 +5,7 @@
 import { canonicalAddress } from "../../base/addresses.ts";
 import { ownLabel } from "../labels/own_labels.ts";
 import type { PortConfig, ServiceSpec, TaskSpec } from "../services/service_spec.ts";
-import { hasRanges, inSpan, mappingText } from "./port_ranges.ts";
+import { inSpan, mappingText } from "./port_ranges.ts";
 
 /**
  * Container label with entries such as `127.0.0.1:8080:80/tcp`, separated by commas. An entry
@@ -46,10 +46,6 @@ export function portAddresses(
 
 export const hasPortAddresses = (task: TaskSpec | undefined): boolean =>
   entryTexts(task).length > 0;
-
-/** Whether the label has a range, which a node older than 0.3.0 (level 3) would ignore. */
-export const hasAddressRanges = (task: TaskSpec | undefined): boolean =>
-  hasRanges(entriesOf(task).map(({ port }) => port));
 
 /** The entry of {@link PORTS_LABEL} that binds `port` to `address`. */
 export const portEntry = (address: string, port: PortConfig): string =>

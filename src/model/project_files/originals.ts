@@ -8,7 +8,6 @@ import { mountsInPlace } from "../containers/plain.ts";
 import { cleanPath } from "../data/task_data.ts";
 import type { Service } from "../services/service.ts";
 import type { Task } from "../tasks/task.ts";
-import type { View } from "../view.ts";
 import type { Original, Originals } from "./originals_schema.ts";
 import { partOf } from "./packed_files.ts";
 
@@ -24,8 +23,8 @@ export const NO_COPY = "none";
 export const NO_ORIGINALS: Originals = { NodeID: "", Files: [], NeedsReadable: true };
 
 /** The originals that the service's next task inherits. Undefined if that task gets only copies. */
-export function originalsOfNextTask(view: View, service: Service): Originals | undefined {
-  if (!service.Originals || !mountsInPlace(view, service.Spec)) return undefined;
+export function originalsOfNextTask(service: Service): Originals | undefined {
+  if (!service.Originals || !mountsInPlace(service.Spec)) return undefined;
   const Files = matchingOriginals(service.Originals, service.Spec.TaskTemplate?.ContainerSpec);
   return Files.length > 0 ? { ...service.Originals, Files } : undefined;
 }

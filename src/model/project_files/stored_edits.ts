@@ -27,8 +27,8 @@ export const editIds = (edits: StoredEdits | undefined): string[] =>
   (edits?.Files ?? []).flatMap(({ IDs }) => IDs);
 
 /** The edits that the service's next task inherits. Replicas all get the deployed copies. */
-export const editsOfNextTask = (view: View, service: Service): StoredEdits | undefined =>
-  service.StoredEdits && mountsInPlace(view, service.Spec) ? service.StoredEdits : undefined;
+export const editsOfNextTask = (service: Service): StoredEdits | undefined =>
+  service.StoredEdits && mountsInPlace(service.Spec) ? service.StoredEdits : undefined;
 
 /** The task as its node gets it. Returns `task` itself if it has no edits. */
 export function withStoredEdits(view: View, task: Task): Task {

@@ -24,11 +24,6 @@ export const ANONYMOUS_LABEL = "com.docker.volume.anonymous";
 export const TAKEOVER_LABEL = "io.fleet.takeover";
 /** Container label: the `container_name` of the service. */
 export const CONTAINER_NAME_LABEL = "io.fleet.container-name";
-/**
- * Container label of release 0.4.0, on an empty container that only reserves a container's name.
- * The value is the stack for which it does so.
- */
-export const PLACEHOLDER_LABEL = "io.fleet.placeholder";
 
 export const PROJECT_LABEL = "com.docker.compose.project";
 export const SERVICE_LABEL = "com.docker.compose.service";

@@ -2,7 +2,6 @@
 import { MACHINE_LABEL } from "../containers/bind_settings.ts";
 import { followsCompose } from "./compose_labels.ts";
 import { bool, type Infer, int, obj, oneOf, opt, str } from "../json.ts";
-import { managerBelow } from "../levels.ts";
 import type { Node } from "../nodes/node.ts";
 import type { StoredFeature } from "../objects.ts";
 import { ownLabel } from "../labels/own_labels.ts";
@@ -10,12 +9,6 @@ import type { ServiceSpec } from "../services/service_spec.ts";
 import { resumedSpec } from "../services/stopped.ts";
 import type { View } from "../view.ts";
 import { standbyNodeOf } from "./standby.ts";
-
-/** The level of the feature `stacks` that has `Away`, `Losses` and the leader's own moves. */
-const AWAY_LEVEL = 6;
-
-/** Whether all managers know that a project can be away. Otherwise its home is where it runs. */
-export const keepsAway = (view: View): boolean => !managerBelow(view, "stacks", AWAY_LEVEL);
 
 /** Why a project does not run at its home, the node `HomeID`. */
 export const Away = obj({

@@ -5,9 +5,6 @@ import type { Node } from "../nodes/node.ts";
 import type { StoredFeature } from "../objects.ts";
 import type { View } from "../view.ts";
 
-/** The level that all managers and the app's two nodes need for a standby. */
-export const STANDBY_LEVEL = 6;
-
 export const StandbyTimes = obj({
   /** The time between two copies. */
   EveryMs: int,

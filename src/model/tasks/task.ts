@@ -58,7 +58,7 @@ export const Restarts = obj({
   At: str,
   RanMs: int,
   Err: opt(str),
-  /** The last crash's exit code. Absent if it was 0, or if the node or a manager has 0.4.0. */
+  /** The last crash's exit code. Absent if it was 0. */
   ExitCode: opt(int),
 });
 export type Restarts = Infer<typeof Restarts>;

@@ -72,15 +72,11 @@ export function checkGateOpen(view: View): void {
   if (refusal) throw refusal;
 }
 
-/** `work` is a noun, such as "backups". */
-export const tooOldSentence = (who: string, work: string): string =>
-  `${who} has a version of fleet that is too old for ${work}: upgrade it first (${UPGRADE_COMMAND})`;
-
-/** The one refusal of `work` that needs a node of another version. */
+/** The one refusal of work that needs a node of another version. `work` is a noun, such as "backups". */
 export function upgradeRefusal(node: Node, work: string): FleetError {
   const who = `${mayManage(node) ? "manager" : "node"} ${nodeName(node)}`;
   const sentence = formatOf(node) > FORMAT
     ? `${who} has a version of fleet that is too new for ${work}: upgrade the others first (${UPGRADE_COMMAND})`
-    : tooOldSentence(who, work);
+    : `${who} has a version of fleet that is too old for ${work}: upgrade it first (${UPGRADE_COMMAND})`;
   return new FleetError("unavailable", sentence);
 }

@@ -22,7 +22,7 @@ Deno.test("a claim to another task's container is listed with the claiming node"
 
 Deno.test("assignments that exceed one message arrive in pieces", async () => {
   const cluster = new TestCluster();
-  cluster.addNode("a", { Description: { Levels: { kernel: 3 } } });
+  cluster.addNode("a");
   const Spec = { ContainerSpec: { Env: ["x".repeat(1_000_000)] } };
   for (let i = 0; i < 10; i++) {
     const task = makeTask(`t${i}`, { NodeID: "a", Spec, Status: { State: "assigned" } });

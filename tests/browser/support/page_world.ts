@@ -23,11 +23,11 @@ import type { Task, TaskStatus } from "@/src/model/tasks/task.ts";
 import { loadUiAssets } from "@/src/wiring/ui_assets.ts";
 import { api } from "../../scenario/cluster_api.ts";
 import { cuttablePort } from "./cuttable_port.ts";
-import { levelsOf } from "@/src/model/levels.ts";
 import { FEATURES } from "@/src/wiring/features.ts";
 import { logins } from "@/src/features/accounts/handlers/log_in.ts";
 import { advanceOperations } from "@/src/features/stacks/operations/core/records.ts";
 import { isStopped } from "@/src/model/services/stopped.ts";
+import { OWN_LEVELS } from "@/src/model/upgrade/format.ts";
 
 export interface WorldOptions {
   readonly nodes?: readonly string[];
@@ -339,7 +339,7 @@ function machine(name: string, n: number): Pick<Node, "Description" | "Status"> 
       Resources: { NanoCPUs: 4e9, MemoryBytes: 8 * 2 ** 30 },
       Engine: { EngineVersion: "26.1" },
       Volumes: {},
-      Levels: { ...levelsOf(FEATURES), volumes: 1 },
+      Levels: OWN_LEVELS,
     },
     Status: { State: "ready", Addr: `10.0.0.${n}` },
   };

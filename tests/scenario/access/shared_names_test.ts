@@ -6,11 +6,10 @@ import { nameTable } from "@/src/core/network/names/name_table.ts";
 import { NameIndex } from "@/src/core/network/names/names.ts";
 import { STACK_LABEL } from "@/src/core/stack/naming.ts";
 import { CONTAINER_NAME_LABEL } from "@/src/model/stacks/compose_labels.ts";
-import { levelsOf } from "@/src/model/levels.ts";
 import type { EndpointAssignment, ServiceAssignment } from "@/src/model/calls/session.ts";
-import { FEATURES } from "@/src/wiring/features.ts";
 import { makeTask } from "../../support/make_task.ts";
 import { specOf, withContainer, world } from "./accounts_world.ts";
+import { OWN_LEVELS } from "@/src/model/upgrade/format.ts";
 
 interface Wish {
   readonly key: string;
@@ -40,7 +39,7 @@ async function twoStacks() {
   made.write((tx) =>
     tx.update("node", {
       ...tx.get("node", "node1")!,
-      Description: { Hostname: "h1", Levels: levelsOf(FEATURES) },
+      Description: { Hostname: "h1", Levels: OWN_LEVELS },
     })
   );
   await made.root("POST", "/fleet/users", { Name: "wanda", Role: "deployer", Stacks: ["wiki"] });

@@ -10,14 +10,13 @@ import { answerConnection } from "@/src/base/http/answer.ts";
 import { STACK_LABEL } from "@/src/core/stack/naming.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
 import { logins } from "@/src/features/accounts/handlers/log_in.ts";
-import { DATA_LEVEL } from "@/src/model/data/volume.ts";
-import { levelsOf } from "@/src/model/levels.ts";
 import type { Service } from "@/src/model/services/service.ts";
 import { FEATURES } from "@/src/wiring/features.ts";
 import { noSignOn } from "../../support/fake_access.ts";
 import { makeTask } from "../../support/make_task.ts";
 import { ManualClock } from "../../support/manual_clock.ts";
 import { specOf, world } from "./accounts_world.ts";
+import { OWN_LEVELS } from "@/src/model/upgrade/format.ts";
 
 export const MARK = "zq";
 const PASSWORD = "four random words";
@@ -178,9 +177,9 @@ function describeNode(tx: Transaction): void {
   const node = tx.get("node", "node1")!;
   const Description = {
     Hostname: "h1",
-    Levels: levelsOf(FEATURES),
+    Levels: OWN_LEVELS,
     Resources: { NanoCPUs: 8e9, MemoryBytes: 2 ** 34 },
-    Volumes: { Level: DATA_LEVEL },
+    Volumes: {},
     WebPortUser: "container zq-plain",
     Faults: { "engine-stopped": "zq-fault", "data-monitor": "zq-fault" },
     Overlay: {

@@ -100,22 +100,15 @@ Deno.test("the cluster's settings take numbers of 64 bits", async () => {
   assert.equal((await swarm()).Spec.Raft.KeepOldSnapshots, Number.MAX_SAFE_INTEGER);
 });
 
-Deno.test("certificates can last for years, once no manager has 0.5.0", async () => {
-  const { app, write, post } = cluster();
+Deno.test("certificates can last for years", async () => {
+  const { app, post } = cluster();
   const swarm = async () => await (await app(new Request("http://fleet/swarm"))).json();
   const setExpiry = async (ns: string) =>
     await post(
       `/swarm/update?version=${(await swarm()).Version.Index}`,
       `{"CAConfig":{"NodeCertExpiry":${ns},"ExternalCAs":[{"URL":"https://ca"}]}}`,
     );
-  const setLevel = (kernel: number) =>
-    write((tx) =>
-      tx.update("node", { ...tx.get("node", "node1")!, Description: { Levels: { kernel } } })
-    );
   const year = "31536000000000000";
-  setLevel(5);
-  assert.match((await setExpiry(year)).said.message, /more than 104 days: upgrade it first/);
-  setLevel(6);
   assert.equal((await setExpiry(year)).status, 200);
   assert.equal(`${(await swarm()).Spec.CAConfig.NodeCertExpiry}`, year);
   await setExpiry("9223372036854775807");

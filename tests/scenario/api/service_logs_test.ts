@@ -181,8 +181,7 @@ async function cluster(options: { tty: boolean }) {
     saved.push({ Task, SavedMs: NOW + 60_000, ...own });
     write((tx) => {
       const node = tx.get("node", "node1")!;
-      const Description = { ...node.Description, Levels: { kernel: 3 } };
-      tx.update("node", { ...node, Description, Status: { State: "ready" } });
+      tx.update("node", { ...node, Status: { State: "ready" } });
     });
     if (!logs.has(Task)) logs.set(Task, new Log(own.Tty));
     return logs.get(Task)!;

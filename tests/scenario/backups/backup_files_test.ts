@@ -2,8 +2,9 @@
 import assert from "node:assert/strict";
 import type { OlderFile } from "@/src/features/backups/files/model/backup_files.ts";
 import type { Person } from "@/src/model/access/person.ts";
-import { levelsUpTo } from "../../support/levels.ts";
 import { SHOP, shopFile, stackDataWorld } from "../volumes/stack_data_world.ts";
+import { FORMAT } from "@/src/model/upgrade/format.ts";
+import { levelsFor } from "@/src/model/upgrade/levels.ts";
 
 const DORA: Person = { id: "dora", name: "dora", role: "deployer", stacks: ["shop"] };
 const COUNTS = { Added: 1, Replaced: 0, Unchanged: 0, Removed: 0, Skipped: 0 };
@@ -144,7 +145,7 @@ Deno.test("a restore of a path waits for no job: it is refused, or ends when dat
 Deno.test("a node of another version holds up only the files that go to it", async () => {
   using world = await backedUpShop();
   world.change("node2", ({ Description }) => ({
-    Description: { ...Description, Levels: levelsUpTo(7) },
+    Description: { ...Description, Levels: levelsFor(FORMAT - 1) },
   }));
   assert.equal((await world.list("/media/a")).Total, 1);
   await assert.rejects(

@@ -13,7 +13,8 @@ import type {
 import { timeMs, timeText } from "@/src/model/meta.ts";
 import { clusterOf } from "@/src/model/view.ts";
 import { SHOP, stackDataWorld } from "../volumes/stack_data_world.ts";
-import { levelsUpTo } from "../../support/levels.ts";
+import { FORMAT } from "@/src/model/upgrade/format.ts";
+import { levelsFor } from "@/src/model/upgrade/levels.ts";
 
 const GIB = 2 ** 30;
 const REPOSITORY = "/fleet/repository";
@@ -234,7 +235,7 @@ Deno.test("a failed check names an older node, which may be the only one with th
   using world = await checkedWorld();
   await world.backUp();
   world.change("node2", ({ Description }) => (
-    { Description: { ...Description, Levels: levelsUpTo(7) } }
+    { Description: { ...Description, Levels: levelsFor(FORMAT - 1) } }
   ));
   for (const node of ["h1", "h3"]) world.fail(`${node} backup-inspect`);
   await world.ask(`${REPOSITORY}/check`, {});

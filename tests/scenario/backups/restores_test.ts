@@ -14,9 +14,10 @@ import { dueFailovers } from "@/src/core/data/failover/failovers.ts";
 import { timeText } from "@/src/model/meta.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { PlannedRestore, Snapshot } from "@/src/features/backups/records/model/snapshot.ts";
-import { levelsUpTo } from "../../support/levels.ts";
 import { DataCluster } from "../../support/data_cluster.ts";
 import { dropJobs } from "@/src/features/volumes/jobs/core/drop_jobs.ts";
+import { FORMAT } from "@/src/model/upgrade/format.ts";
+import { levelsFor } from "@/src/model/upgrade/levels.ts";
 
 const DAY_MS = 24 * 3_600_000;
 const THREE = ["n1", "n2", "n3"];
@@ -333,7 +334,7 @@ Deno.test("a restore on a node of another version is refused", async () => {
   const [planned] = cluster.plan().restores;
   cluster.updateNode(
     "n1",
-    (node) => ({ ...node, Description: { ...node.Description, Levels: levelsUpTo(7) } }),
+    (node) => ({ ...node, Description: { ...node.Description, Levels: levelsFor(FORMAT - 1) } }),
   );
   assert.match(told(cluster.plan()).join(), /^node n1 has a version .*: upgrade it first/);
   assert.throws(() => cluster.begin(planned!), /n1 has a version .*: upgrade it first/);

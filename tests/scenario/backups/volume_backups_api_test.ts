@@ -7,11 +7,10 @@ import { answerConnection } from "@/src/base/http/answer.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { resultLines } from "@/src/base/http/result_lines.ts";
 import type { ExchangeRequest } from "@/src/model/calls/exchange.ts";
-import { FORMAT } from "@/src/model/upgrade/format.ts";
-import { levelsUpTo } from "../../support/levels.ts";
 import type { BackupRequest } from "../../support/backup_request.ts";
 import { api } from "../cluster_api.ts";
 import { decodeChanges, encodeChanges } from "../../support/codec.ts";
+import { OWN_LEVELS } from "@/src/model/upgrade/format.ts";
 
 const WORDS = { password: "the only password", key: "storage-key" };
 
@@ -56,7 +55,7 @@ function world(
       ...node,
       ID: `node${i + 1}`,
       Status: { ...node.Status, State: "ready" as const },
-      Description: { Hostname: `h${i + 1}`, Levels: levelsUpTo(FORMAT), Volumes: {} },
+      Description: { Hostname: `h${i + 1}`, Levels: OWN_LEVELS, Volumes: {} },
     },
   }));
   store.apply(store.index + 1, decodeChanges(encodeChanges(changes)));

@@ -1,14 +1,11 @@
 /** What all jobs share: the reservation, cancelling, and the problem of a job without progress. */
 import assert from "node:assert/strict";
 import { FleetError } from "@/src/base/errors.ts";
-import type { Transaction } from "@/src/core/store/transaction.ts";
 import { stalledJobs } from "@/src/features/jobs/listing.core.ts";
 import type { CancelOutcome } from "@/src/features/jobs/listed_job.model.ts";
 import { findCauses } from "@/src/features/notifications/core/causes.ts";
 import { heldDeployment } from "@/src/features/updates/job/model/held_deployment.ts";
-import { levelsOf } from "@/src/model/levels.ts";
 import type { Person } from "@/src/model/access/person.ts";
-import { FEATURES } from "@/src/wiring/features.ts";
 import { makeTask } from "../../support/make_task.ts";
 import { SHOP, stackDataWorld } from "../volumes/stack_data_world.ts";
 import { shopFile, withShop } from "../updates/update_world.ts";
@@ -25,71 +22,25 @@ const stalls = ({ store, clock }: World) =>
   stalledJobs(store, clock.now()).map(({ Sentence, WayOut }) => `${Sentence}: ${WayOut}`).join(
     "\n",
   );
-/** The kernel keeps its level, so that a job can begin as it did under a leader of 0.3.0. */
-const release = (id: string, version: "0.3.0" | "now") => (tx: Transaction) => {
-  const node = tx.get("node", id)!;
-  const Levels = {
-    ...levelsOf(FEATURES),
-    ...(version !== "now" && { volumes: 3, updates: 3, jobs: 0 }),
-  };
-  tx.update("node", { ...node, Description: { ...node.Description, Levels } });
-};
 
-Deno.test("an update reserves its data in the form that all managers know, and ends after their upgrade", async () => {
-  for (const version of ["0.3.0", "now"] as const) {
-    using world = await withShop();
-    const db = () => world.store.get("volume", "shop_db")!;
-    world.write((tx) =>
-      tx.create("node", {
-        ...tx.get("node", "node1")!,
-        ID: "m2",
-        Spec: { Availability: "drain" },
-        Description: { Hostname: "m2" },
-      })
-    );
-    world.write(release("m2", version));
-    world.push(9);
-    await world.ask(`${SHOP}/update`);
-    await world.pass(60, () => world.state()?.Job?.Step === "judge");
-    assert.deepEqual(
-      [db().Job?.OfUpdate, db().Reserved?.Kind],
-      version === "now" ? [undefined, "update"] : [true, undefined],
-    );
-    for (
-      const path of [
-        "/fleet/volumes/shop_db/reset",
-        "/fleet/volumes/shop_db/cancel-job",
-        `${SHOP}/backup`,
-      ]
-    ) {
-      await assert.rejects(world.ask(path), /shop is being updated: .* fleet stack cancel shop/);
-    }
-    world.write(release("m2", "now"));
-    assert.equal(await world.ended(), "undone");
-    assert.deepEqual([db().Job, db().Reserved, db().LastRestore?.Stack, world.runs()], [
-      undefined,
-      undefined,
-      "shop",
-      1,
-    ]);
+Deno.test("an update reserves its data until it ends", async () => {
+  using world = await withShop();
+  const db = () => world.store.get("volume", "shop_db")!;
+  world.push(9);
+  await world.ask(`${SHOP}/update`);
+  await world.pass(60, () => world.state()?.Job?.Step === "judge");
+  assert.deepEqual([db().Job, db().Reserved?.Kind], [undefined, "update"]);
+  const volume = "/fleet/volumes/shop_db";
+  for (const path of [`${volume}/reset`, `${volume}/cancel-job`, `${SHOP}/backup`]) {
+    await assert.rejects(world.ask(path), /shop is being updated: .* fleet stack cancel shop/);
   }
-});
-
-Deno.test("a stack's backup of 0.3.0 finishes under a new leader, and clients see the same job", async () => {
-  const shown = [];
-  for (const version of ["0.3.0", "now"] as const) {
-    using world = await stackDataWorld();
-    world.write(release("node1", version));
-    const read = world.hold("h3 backup-read");
-    await world.ask(`${SHOP}/backup`, {});
-    shown.push({ ...(await world.ask("/fleet/volumes/shop_db")).Job, ID: "" });
-    world.write(release("node1", "now"));
-    await world.lead();
-    await read();
-    assert(world.state().GoodBackup);
-    assert([...world.store.all("volume")].every(({ Job, Reserved }) => !Job && !Reserved));
-  }
-  assert.deepEqual(shown[0], shown[1]);
+  assert.equal(await world.ended(), "undone");
+  assert.deepEqual([db().Job, db().Reserved, db().LastRestore?.Stack, world.runs()], [
+    undefined,
+    undefined,
+    "shop",
+    1,
+  ]);
 });
 
 Deno.test("the schema keeps all of a stored deployment, and a damaged one changes nothing", async () => {

@@ -10,7 +10,7 @@ import type { TableName } from "@/src/model/objects.ts";
 import { ManualClock } from "../../support/manual_clock.ts";
 import { ago, node, NOW, service, storeWith, task } from "../../support/problem_state.ts";
 import { world } from "../access/accounts_world.ts";
-import { levelsOf } from "@/src/model/levels.ts";
+import { OWN_LEVELS } from "@/src/model/upgrade/format.ts";
 
 const MINUTE = 60_000;
 const URL = "http://127.0.0.1/secret";
@@ -177,7 +177,7 @@ Deno.test("a failed backup or job, a filling disk and an ending certificate are 
     }],
   }, c.store);
   c.set("cluster", "cluster1", { Web: { ServiceID: "web" } });
-  const Levels = levelsOf();
+  const Levels = OWN_LEVELS;
   c.set("node", "1", { Description: { Hostname: "h1", Levels } });
   c.set("node", "2", { Description: { Hostname: "h2", Levels, Faults: { "disk-low": "/var" } } });
   const texts = (await c.within(MINUTE)).map(({ text }) => text);

@@ -3,11 +3,9 @@ import assert from "node:assert/strict";
 import { SeededRandom } from "@/src/base/random.ts";
 import { initialClusterSpec } from "@/src/core/control/cluster.ts";
 import { faultsOf } from "@/src/core/problems/faults.ts";
-import { levelsOf } from "@/src/model/levels.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { Assignment } from "@/src/model/calls/session.ts";
 import { dropOtherManagers } from "@/src/roles/manager/force_new_cluster.ts";
-import { FEATURES } from "@/src/wiring/features.ts";
 import { AsyncTime } from "../../sim/control/async_time.ts";
 import { Managers } from "../../sim/control/managers.ts";
 import { SimNode } from "../../sim/control/node.ts";
@@ -26,7 +24,6 @@ class World {
     random: this.#random,
     managers: this,
     weather: { calm: true, instant: true },
-    levels: levelsOf(FEATURES),
     parts: {
       storage: { read: () => this.stored, write: async (items) => void (this.stored = items) },
     },

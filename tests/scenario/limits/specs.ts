@@ -3,10 +3,9 @@ import assert from "node:assert/strict";
 import { STACK_LABEL } from "@/src/core/stack/naming.ts";
 import { SECRET_ENV_LABEL } from "@/src/model/access/hidden_values.ts";
 import { CONTAINER_NAME_LABEL } from "@/src/model/stacks/compose_labels.ts";
-import { levelsOf } from "@/src/model/levels.ts";
-import { FEATURES } from "@/src/wiring/features.ts";
 import { specOf, world } from "../access/accounts_world.ts";
 import { entries, type Limit, many } from "./meter.ts";
+import { OWN_LEVELS } from "@/src/model/upgrade/format.ts";
 
 const inContainer = (container: Record<string, unknown>) => specOf("shop_web", "shop", container);
 const inTask = (task: object) => {
@@ -109,7 +108,7 @@ const besideOthers = (
   make: (count: number, k: number) => object,
 ): Limit => [most, async (count) => {
   const { as, write } = await world();
-  const Description = { Hostname: "h1", Levels: levelsOf(FEATURES) };
+  const Description = { Hostname: "h1", Levels: OWN_LEVELS };
   write((tx) => tx.update("node", { ...tx.get("node", "node1")!, Description }));
   const create = async (k: number) => {
     const spec = { ...make(count, k), Name: `shop_${k}` };

@@ -12,11 +12,10 @@ import { Writer } from "@/src/roles/manager/writer.ts";
 const HOUR_MS = 3_600_000;
 
 /** A cluster with a copy that was made at the start, and managers whose machines a test controls. */
-function cluster(kernel = 7) {
+function cluster() {
   const time = new AsyncTime();
   const { store, write } = api({ leaderNow: () => time.now() });
   write((tx) => {
-    tx.update("node", { ...tx.get("node", "node1")!, Description: { Levels: { kernel } } });
     const Copies = [{ NodeID: "node2", From: "node1", At: timeText(time.now()), Bytes: 1 }];
     tx.create("volume", { ID: "data", Places: [{ NodeID: "node1" }], Copies });
   });
@@ -108,14 +107,4 @@ Deno.test("a suspension is no step: the copy is that much older", async () => {
   leader.machine.sleptMs = HOUR_MS;
   await time.pass(10_000);
   assert.deepEqual([leader.copyAgeMs(), leader.errorMs()], [HOUR_MS + 10_000, 0]);
-});
-
-Deno.test("beside a manager of 0.6.0, the leader follows a step and stores nothing", async () => {
-  const { time, store, manager } = cluster(6);
-  const leader = manager();
-  const { index } = store;
-  leader.lead();
-  leader.machine.aheadMs = HOUR_MS;
-  await time.pass(10_000);
-  assert.deepEqual([store.index, leader.errorMs()], [index, 0]);
 });

@@ -28,7 +28,7 @@ class World extends TestCluster {
         Interfaces: [`eth${n}`],
         EngineNetworks: ["all", `only${n}`],
       };
-      this.addNode(`n${n}`, { Description: { Hostname: `n${n}`, Levels: { kernel: 2 }, Overlay } });
+      this.addNode(`n${n}`, { Description: { Hostname: `n${n}`, Overlay } });
     }
     const IPAMOptions = { Config: [{ Subnet: "10.9.0.0/24" }] };
     this.perform("network.create", { spec: { Name: "net", IPAMOptions, ...network } });

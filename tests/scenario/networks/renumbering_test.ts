@@ -241,14 +241,6 @@ Deno.test("nothing stops that would not start again", async () => {
     /cut node n2 off from 10.9.0.0\/16/,
     (world) => world.describe("n2", { Routes: ["10.9.0.0/16"] }),
   );
-  await refused(
-    /manager old has a version .* upgrade it first/,
-    (world) =>
-      world.addNode("old", {
-        Role: "manager",
-        Description: { Hostname: "old", Levels: { kernel: 2 } },
-      }),
-  );
 });
 
 Deno.test("a node on the subnet of ingress is a problem before any port is published", async () => {

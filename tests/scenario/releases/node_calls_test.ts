@@ -33,15 +33,12 @@ const CALLS: Readonly<Record<string, NodeCall>> = {
   ...{ ...DATA_CALLS, ...REPLACE_CALLS, ...CHECKPOINT_CALLS },
   ...{ ...BACKUP_CALLS, ...STATE_CALLS, ...CHECK_CALLS, ...FILE_CALLS },
 };
-/** A leader of 0.7.0 sends these only to nodes that are older than itself. */
-const RETIRED = /^(volume-(offer|fetch|keep|adopt|flush|clear)|backup-(fetch|aside))\b/;
-/** Each line has a request that a release added, the form of its answer, and perhaps a result. */
-const RELEASED = ["b97e407", "89a5b0b", "bd9fb79", "6e96b7d", "cb08cea"]
-  .map((commit) => new URL(`../testdata/node_calls_${commit}.txt`, import.meta.url))
-  .flatMap((file) => Deno.readTextFileSync(file).trim().split("\n")).map((line) => {
+/** Each line has a request of the last release, the form of its answer, and perhaps a result. */
+const RELEASED = Deno.readTextFileSync(new URL("../testdata/node_calls.txt", import.meta.url))
+  .trim().split("\n").map((line) => {
     const [path = "", form, result] = line.split(" ");
     return { path, form, result, call: CALLS[path.split("?")[0]!]! };
-  }).filter(({ path }) => !RETIRED.test(path));
+  });
 const { signal } = new AbortController();
 
 const nodeWith = (call: NodeCall, handler: (args: unknown, context: CallContext) => unknown) =>
@@ -58,10 +55,7 @@ const parameters = (path: string) =>
 
 // A leader of 0.7.0 has no gate, so it sends these calls to upgraded nodes.
 Deno.test("every released call keeps its name, its parameters and the form of its answer", async () => {
-  assert.deepEqual(
-    Object.values(CALLS).filter(({ level }) => level <= 7).map(({ name }) => name).sort(),
-    [...new Set(RELEASED.map(({ call }) => call.name))].sort(),
-  );
+  assert.deepEqual(RELEASED.filter(({ call }) => !call).map(({ path }) => path), []);
   for (const { path, form, result = "null", call } of RELEASED) {
     let args: unknown;
     const node = nodeWith(call, (given) => {

@@ -6,13 +6,13 @@ import { Transaction } from "@/src/core/store/transaction.ts";
 import { usedImages } from "@/src/features/images/core/catalogue.ts";
 import { stackReconcilers } from "@/src/features/stacks/loops.leader.ts";
 import { MAX_STACK_VERSIONS } from "@/src/features/stacks/records/model/stack.ts";
-import { FORMAT } from "@/src/model/upgrade/format.ts";
 import { unpack } from "@/src/model/project_files/packed_files.ts";
 import { type Change, clusterOf } from "@/src/model/view.ts";
 import { decodeChanges, encodeChanges } from "../../support/codec.ts";
-import { levelsUpTo } from "../../support/levels.ts";
 import { api } from "../cluster_api.ts";
 import { migrationSteps } from "../../support/migration.ts";
+import { FORMAT } from "@/src/model/upgrade/format.ts";
+import { levelsFor } from "@/src/model/upgrade/levels.ts";
 
 /** The stored objects, and what 0.2.0 has answered. The ids must differ from those of new objects. */
 const FIXTURE: {
@@ -34,7 +34,7 @@ function oldCluster() {
     store.apply(store.index + 1, decodeChanges(encodeChanges(changes)));
   const setLevel = (level: number) => {
     const tx = new Transaction(store, clock.nowMs);
-    const Description = { Hostname: "m1", Levels: levelsUpTo(level) };
+    const Description = { Hostname: "m1", Levels: levelsFor(level) };
     tx.update("node", { ...tx.get("node", "node1")!, Description, Status: { State: "ready" } });
     commit(tx.changes());
   };
@@ -46,7 +46,7 @@ function oldCluster() {
   commit([{
     op: "update",
     table: "cluster",
-    object: { ...clusterOf(store)!, Levels: levelsUpTo(2) },
+    object: { ...clusterOf(store)!, Levels: levelsFor(2) },
   }]);
   const jobs = stackReconcilers().find(({ name }) => name === "deployments");
   const steps = migrationSteps(store, (run) => {

@@ -8,9 +8,8 @@ import { DEFAULT_TIMEOUT_MS, type Deployment } from "@/src/features/stacks/recor
 import { timeText } from "@/src/model/meta.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import { HEALTH_MESSAGES } from "@/src/model/tasks/task_health.ts";
-import { levelsOf } from "@/src/model/levels.ts";
-import { FEATURES } from "@/src/wiring/features.ts";
 import { TestCluster, type Work } from "../../support/test_cluster.ts";
+import { OWN_LEVELS } from "@/src/model/upgrade/format.ts";
 
 async function deployed(services: string, rules = "swarm") {
   const cluster = new TestCluster();
@@ -18,7 +17,7 @@ async function deployed(services: string, rules = "swarm") {
     cluster.addNode(id);
     cluster.updateNode(
       id,
-      (node) => ({ ...node, Description: { ...node.Description, Levels: levelsOf(FEATURES) } }),
+      (node) => ({ ...node, Description: { ...node.Description, Levels: OWN_LEVELS } }),
     );
   }
   const { file } = await load(`x-fleet-rules: ${rules}\nservices: {${services}}`);

@@ -1,12 +1,13 @@
 /** Runs `fleet import swarm` against the real API routes. */
 import assert from "node:assert/strict";
 import { clusterOf } from "@/src/model/view.ts";
-import { levelsUpTo } from "../../support/levels.ts";
 import { FakeAgent } from "@/cli/testing/fake_agent.ts";
 import { runFleet } from "@/cli/testing/fake_environment.ts";
 import { STACK_LABEL } from "@/src/core/stack/naming.ts";
 import { Transaction } from "@/src/core/store/transaction.ts";
 import { specOf, world } from "../access/accounts_world.ts";
+import { FORMAT } from "@/src/model/upgrade/format.ts";
+import { levelsFor } from "@/src/model/upgrade/levels.ts";
 
 const MANAGER = { Swarm: { ControlAvailable: true } };
 const BUILT_IN = ["ingress", "bridge", "host", "none"];
@@ -143,8 +144,11 @@ Deno.test("with an older manager in the cluster, the import changes nothing", as
   });
   const tx = new Transaction(store, 0);
   const [node] = store.all("node");
-  tx.update("node", { ...node!, Description: { ...node!.Description, Levels: levelsUpTo(7) } });
-  tx.update("cluster", { ...clusterOf(store)!, Levels: levelsUpTo(7) });
+  tx.update("node", {
+    ...node!,
+    Description: { ...node!.Description, Levels: levelsFor(FORMAT - 1) },
+  });
+  tx.update("cluster", { ...clusterOf(store)!, Levels: levelsFor(FORMAT - 1) });
   store.apply(store.index + 1, tx.changes());
   const index = store.index;
   const { code, err } = await run();

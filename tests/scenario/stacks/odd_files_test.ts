@@ -132,16 +132,4 @@ Deno.test("a port can lead to one service or target at each address", async () =
   assert.match(await world.refused("up"), /duplicate published ports/);
   world.write(file({ admin, public: at("127.0.0.2:8441:80") }));
   await world.fleet("up");
-  world.change((tx) => {
-    const Description = { Hostname: "old", Levels: { kernel: 2 } };
-    tx.create("node", {
-      ID: "old",
-      Spec: {},
-      Role: "worker",
-      Status: { State: "ready" },
-      Description,
-    });
-  });
-  world.write(file({ admin, public: at("127.0.0.2:8441:80"), third: at("127.0.0.4:8441:80") }));
-  assert.match(await world.refused("up"), /node old .* upgrade it first/);
 });

@@ -5,7 +5,7 @@ import { takeStep } from "@/src/features/stacks/one_offs/life_cycle.core.ts";
 import { mountsOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
 import { forgetSuperseded } from "@/src/core/orchestrator/superseded.ts";
 import { STACK, World } from "./world.ts";
-import { levelsOf } from "@/src/model/levels.ts";
+import { OWN_LEVELS } from "@/src/model/upgrade/format.ts";
 
 const FILES = {
   "compose.yaml": `services:
@@ -164,7 +164,7 @@ Deno.test("run refuses lost data, and a node that cannot attach", async () => {
   assert.match(await world.refused("compose run db psql"), /too old .* on h1, run fleet upgrade/);
   world.change((tx) => {
     const node = tx.get("node", "node1")!;
-    tx.update("node", { ...node, Description: { ...node.Description, Levels: levelsOf() } });
+    tx.update("node", { ...node, Description: { ...node.Description, Levels: OWN_LEVELS } });
   });
   await run(world, "-d db psql");
   world.disk.delete("shop_rows");

@@ -3,9 +3,8 @@ import { desiredStack } from "@/src/core/stack/convert/desired.ts";
 import { load } from "@/src/core/stack/test_support.ts";
 import { MACHINE_LABEL } from "@/src/model/containers/bind_settings.ts";
 import { RULES_LABEL } from "@/src/model/stacks/compose_labels.ts";
-import { levelsOf } from "@/src/model/levels.ts";
-import { FEATURES } from "@/src/wiring/features.ts";
 import { DataCluster } from "../../support/data_cluster.ts";
+import { OWN_LEVELS } from "@/src/model/upgrade/format.ts";
 
 export type Services = Readonly<Record<string, string>>;
 
@@ -25,7 +24,7 @@ export class Project extends DataCluster {
     super(["n1", "n2", "n3"], "stay");
     for (const id of this.disks.keys()) {
       this.updateNode(id, (node) => (
-        { ...node, Description: { ...node.Description, Levels: levelsOf(FEATURES) } }
+        { ...node, Description: { ...node.Description, Levels: OWN_LEVELS } }
       ));
     }
   }

@@ -1,12 +1,13 @@
 /** Tests the variables and files of pasted stacks, through the real API routes. */
 import assert from "node:assert/strict";
 import { clusterOf } from "@/src/model/view.ts";
-import { levelsUpTo } from "../../support/levels.ts";
 import { Transaction } from "@/src/core/store/transaction.ts";
 import { unpack } from "@/src/model/project_files/packed_files.ts";
 import type { ProjectEntry } from "@/src/model/stacks/stack_project.ts";
 import { MAX_STACK_VERSIONS } from "@/src/features/stacks/records/model/stack.ts";
 import { withContainer, world } from "../access/accounts_world.ts";
+import { FORMAT } from "@/src/model/upgrade/format.ts";
+import { levelsFor } from "@/src/model/upgrade/levels.ts";
 
 const SHOP = "/fleet/stacks/shop";
 const PROJECT = `${SHOP}/versions/latest/project`;
@@ -151,8 +152,11 @@ Deno.test("a mistake is refused with its place, before anything is stored", asyn
 Deno.test("deployments wait for the upgrade of an older manager", async () => {
   const { store, deploy } = await cluster();
   const tx = new Transaction(store, 0);
-  tx.update("node", { ...store.get("node", "node1")!, Description: { Levels: levelsUpTo(7) } });
-  tx.update("cluster", { ...clusterOf(store)!, Levels: levelsUpTo(7) });
+  tx.update("node", {
+    ...store.get("node", "node1")!,
+    Description: { Levels: levelsFor(FORMAT - 1) },
+  });
+  tx.update("cluster", { ...clusterOf(store)!, Levels: levelsFor(FORMAT - 1) });
   store.apply(store.index + 1, tx.changes());
   await assert.rejects(deploy(withPassword("a")), /upgrade it first/);
   await assert.rejects(deploy(request(web(""))), /upgrade it first/);

@@ -21,14 +21,12 @@ import type { DetachedMount } from "@/src/features/stacks/project_files/model/st
 import { namesByFleet } from "@/src/model/data/replica_volumes.ts";
 import { declaresVolume } from "@/src/model/data/declared_volumes.ts";
 import type { Stranger } from "@/src/model/data/stranger.ts";
-import { DATA_LEVEL, type NodeData } from "@/src/model/data/volume.ts";
+import type { NodeData } from "@/src/model/data/volume.ts";
 import { followsCompose } from "@/src/model/stacks/compose_labels.ts";
-import { levelsOf } from "@/src/model/levels.ts";
 import { timeText } from "@/src/model/meta.ts";
 import type { Person } from "@/src/model/access/person.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { StackProject } from "@/src/model/stacks/stack_project.ts";
-import { FEATURES } from "@/src/wiring/features.ts";
 import { decodeChanges, encodeChanges } from "../../support/codec.ts";
 import { api } from "../cluster_api.ts";
 import { FakeImages } from "./fake_images.ts";
@@ -41,6 +39,7 @@ import {
 import { readContent } from "@/src/features/stacks/project_files/adapters/read_content.ts";
 import { FILE_CALLS } from "@/src/features/stacks/project_files/model/file_calls.ts";
 import { decodeArgs } from "@/src/model/calls/node_call.ts";
+import { OWN_LEVELS } from "@/src/model/upgrade/format.ts";
 
 export type Files = Readonly<Record<string, string>>;
 
@@ -138,9 +137,9 @@ export class World implements AsyncDisposable {
   constructor({ hasDisk = false } = {}) {
     this.change((tx) => {
       const node = tx.get("node", "node1")!;
-      const disk = hasDisk && { Volumes: { Level: DATA_LEVEL } };
+      const disk = hasDisk && { Volumes: {} };
       const own = { Hostname: "h1", Resources: { MemoryBytes: 2 ** 30 } };
-      const Description = { ...own, Levels: levelsOf(FEATURES), Images: {}, ...disk };
+      const Description = { ...own, Levels: OWN_LEVELS, Images: {}, ...disk };
       tx.update("node", { ...node, Description, Status: { State: "ready", Addr: "10.0.0.1" } });
     });
   }

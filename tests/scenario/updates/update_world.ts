@@ -10,20 +10,18 @@ import type { Transaction } from "@/src/core/store/transaction.ts";
 import { advance } from "@/src/features/stacks/deploy/core/deployment_step.ts";
 import { runUpdates } from "@/src/features/updates/safe_update/leader/updater.ts";
 import type { SeenDigest } from "@/src/features/updates/newer_images/model/tag.ts";
-import { levelsOf } from "@/src/model/levels.ts";
 import { timeText } from "@/src/model/meta.ts";
 import type { Person } from "@/src/model/access/person.ts";
 import { isClosed } from "@/src/model/services/service.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import { isTerminal } from "@/src/model/tasks/task_state.ts";
-import { DATA_LEVEL } from "@/src/model/data/volume.ts";
-import { FEATURES } from "@/src/wiring/features.ts";
 import { FakeDisk } from "../../support/fake_disk.ts";
 import { ManualClock } from "../../support/manual_clock.ts";
 import { api } from "../cluster_api.ts";
 import { JobWatch } from "@/src/roles/manager/job_watch.ts";
 import { recordStalls } from "@/src/features/jobs/record_stalls.leader.ts";
 import { advanceOperations } from "@/src/features/stacks/operations/core/records.ts";
+import { OWN_LEVELS } from "@/src/model/upgrade/format.ts";
 
 /** Each version of the app is a digit. 2 and 3 work, 5 never listens, 7 answers 500, and 8 and 9 crash. */
 export const digest = (version: number): string => `sha256:${String(version).repeat(64)}`;
@@ -80,8 +78,8 @@ async function updateWorld() {
   write((tx) => {
     const Description = {
       Hostname: "h1",
-      Levels: levelsOf(FEATURES),
-      Volumes: { Level: DATA_LEVEL },
+      Levels: OWN_LEVELS,
+      Volumes: {},
     };
     const node = tx.get("node", "node1")!;
     tx.update("node", { ...node, Description, Status: { ...node.Status, State: "ready" } });

@@ -97,27 +97,3 @@ Deno.test("services that depend on each other in a circle start after a move", a
   await cluster.run();
   assert.deepEqual(places(cluster), ["n2", "n2", "n2"]);
 });
-
-Deno.test("beside an old manager, a dependency that waits for its node holds up nothing", async () => {
-  const cluster = new DataCluster(["n1", "n3"], "stay");
-  cluster.create("db", ["rows"], { where: "==n3" });
-  cluster.create("web", ["pages"], { where: "!=n3", ...needs("db") });
-  await cluster.run();
-  cluster.join("n2");
-  cluster.lose("n3");
-  await cluster.run();
-  const { id } = cluster.perform("volume.move", { name: "pages", to: "n2" });
-  // Only a leader of that version begins a move beside such a manager.
-  cluster.addNode("old", {
-    Role: "manager",
-    Spec: { Role: "manager", Availability: "drain" },
-    Description: { Hostname: "old", Levels: { kernel: 2, volumes: 2 }, Volumes: { Level: 2 } },
-  });
-  cluster.disks.set("old", new Map());
-  cluster.perform("volume.progress", { id, move: { Phase: "switch" } });
-  await cluster.run();
-  cluster.put("n2", "pages");
-  cluster.perform("volume.moved", { id, result: {} });
-  await cluster.run();
-  assert.deepEqual(cluster.places("web"), ["n2"]);
-});

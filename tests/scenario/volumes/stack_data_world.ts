@@ -12,12 +12,9 @@ import {
   type StackBackup,
   type StackRecord,
 } from "@/src/features/backups/records/model/stack_backup.ts";
-import { levelsOf } from "@/src/model/levels.ts";
 import { timeText } from "@/src/model/meta.ts";
 import type { Node } from "@/src/model/nodes/node.ts";
 import type { Person } from "@/src/model/access/person.ts";
-import { DATA_LEVEL } from "@/src/model/data/volume.ts";
-import { FEATURES } from "@/src/wiring/features.ts";
 import type { BackupRequest } from "../../support/backup_request.ts";
 import { FakeDisk } from "../../support/fake_disk.ts";
 import { ManualClock } from "../../support/manual_clock.ts";
@@ -27,6 +24,7 @@ import { JobWatch } from "@/src/roles/manager/job_watch.ts";
 import { recordStalls } from "@/src/features/jobs/record_stalls.leader.ts";
 import { RepositoryChecks } from "@/src/features/backups/checks/leader/run_checks.ts";
 import { readProject } from "@/src/core/stack/load/pasted_project.ts";
+import { OWN_LEVELS } from "@/src/model/upgrade/format.ts";
 
 export const SHOP = "/fleet/stacks/shop";
 
@@ -131,7 +129,7 @@ export async function stackDataWorld(beforeCall: () => void = () => {}) {
     },
   });
   const machine = (Hostname: string) => ({
-    Description: { Hostname, Levels: levelsOf(FEATURES), Volumes: { Level: DATA_LEVEL } },
+    Description: { Hostname, Levels: OWN_LEVELS, Volumes: {} },
     Status: { State: "ready" as const, Addr: "10.0.0.1" },
   });
   write((tx) => {

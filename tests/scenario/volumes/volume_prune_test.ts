@@ -6,11 +6,10 @@ import { FakeEnvironment } from "@/cli/testing/fake_environment.ts";
 import { answerConnection } from "@/src/base/http/answer.ts";
 import { resultLines } from "@/src/base/http/result_lines.ts";
 import { Transaction } from "@/src/core/store/transaction.ts";
-import { levelsOf } from "@/src/model/levels.ts";
 import type { ExchangeRequest } from "@/src/model/calls/exchange.ts";
-import { DATA_LEVEL, type VolumePlace } from "@/src/model/data/volume.ts";
+import type { VolumePlace } from "@/src/model/data/volume.ts";
 import { api } from "../cluster_api.ts";
-import { FEATURES } from "@/src/wiring/features.ts";
+import { OWN_LEVELS } from "@/src/model/upgrade/format.ts";
 
 const AT = "2026-11-19T08:00:00.000Z";
 const HOME = { NodeID: "node1", Users: [{ Slot: "db.1", At: AT }] };
@@ -51,8 +50,8 @@ function world(kindOfNotes: { kind?: string } = { kind: "moved" }) {
     const node = tx.get("node", "node1")!;
     const Description = {
       Hostname: "h1",
-      Levels: levelsOf(FEATURES),
-      Volumes: { Level: DATA_LEVEL },
+      Levels: OWN_LEVELS,
+      Volumes: {},
     };
     tx.update("node", { ...node, Status: { State: "ready" }, Description });
     for (const ID of ["db", "/srv/notes"]) tx.create("volume", { ID, Places: [HOME] });

@@ -3,9 +3,9 @@ import { answerConnection } from "@/src/base/http/answer.ts";
 import { resultLines } from "@/src/base/http/result_lines.ts";
 import { Transaction } from "@/src/core/store/transaction.ts";
 import type { ExchangeRequest } from "@/src/model/calls/exchange.ts";
-import { FLOOR_LEVEL } from "@/src/model/cluster/floor.ts";
 import { api } from "../cluster_api.ts";
-import { levelsUpTo } from "../../support/levels.ts";
+import { FORMAT } from "@/src/model/upgrade/format.ts";
+import { levelsFor } from "@/src/model/upgrade/levels.ts";
 
 /** Creates a cluster with one node. `answer` returns the node's answer to a request. */
 function world(answer: (path: string, write: Write) => unknown) {
@@ -25,7 +25,7 @@ function world(answer: (path: string, write: Write) => unknown) {
     tx.update("node", {
       ...node,
       Status,
-      Description: { ...node.Description, Levels: levelsUpTo(FLOOR_LEVEL), Volumes: {} },
+      Description: { ...node.Description, Levels: levelsFor(FORMAT - 1), Volumes: {} },
     });
   });
   const ask = async (method: string, path: string) => {

@@ -3,7 +3,6 @@ import { FleetError } from "@/src/base/errors.ts";
 import { silentLogger } from "@/src/base/log.ts";
 import { SeededRandom } from "@/src/base/random.ts";
 import type { NodeStop } from "@/src/model/data/planned_stop.ts";
-import type { Levels } from "@/src/model/levels.ts";
 import { removedSentence } from "@/src/model/nodes/node_removal.ts";
 import { modeOf } from "@/src/model/services/service.ts";
 import type { FromAgent, FromDispatcher } from "@/src/model/calls/session.ts";
@@ -81,8 +80,6 @@ export class SimNode {
       reaches?: (work: LeaderWork) => boolean;
       /** The engine of a machine that was a node before. */
       executor?: FakeExecutor;
-      /** The levels that it advertises. Without them, it counts as a node of 0.1.0. */
-      levels?: Levels;
       /** More parts of the agent, such as its answers about volumes. */
       parts?: Partial<AgentOptions>;
     },
@@ -101,7 +98,6 @@ export class SimNode {
       Hostname: id,
       Platform: { OS: "linux", Architecture: "x86_64" },
       Resources: { NanoCPUs: 4e9, MemoryBytes: 8 * 1024 ** 3 },
-      ...(options.levels && { Levels: options.levels }),
     };
     const pause = async (ms: number, signal: AbortSignal) => {
       if (!weather.instant) await sleep(clock, random.float() * ms, signal);

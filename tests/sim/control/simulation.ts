@@ -2,9 +2,7 @@ import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
 import { randomInt, SeededRandom } from "@/src/base/random.ts";
 import { initialClusterSpec } from "@/src/core/control/cluster.ts";
 import { CLUSTER_DEFAULTS } from "@/src/model/cluster/cluster.ts";
-import { levelsOf } from "@/src/model/levels.ts";
 import { isTerminal } from "@/src/model/tasks/task_state.ts";
-import { FEATURES } from "@/src/wiring/features.ts";
 import { deviations, OrchestrationChecker } from "../../support/orchestration_checker.ts";
 import { AsyncTime } from "./async_time.ts";
 import { Managers } from "./managers.ts";
@@ -95,7 +93,6 @@ class Run {
           random: new SeededRandom(this.#random.uint32()),
           managers: this.#managers,
           weather: this.#weather,
-          levels: levelsOf(FEATURES),
         }),
     );
   }

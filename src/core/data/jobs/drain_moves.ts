@@ -4,7 +4,7 @@
  */
 import { dataNames } from "../../../model/data/task_data.ts";
 import type { Service } from "../../../model/services/service.ts";
-import { keepsAway, projectOf } from "../../../model/stacks/project_home.ts";
+import { projectOf } from "../../../model/stacks/project_home.ts";
 import { standbyOf } from "../../../model/stacks/standby.ts";
 import type { Task } from "../../../model/tasks/task.ts";
 import type { View } from "../../../model/view.ts";
@@ -14,7 +14,7 @@ import { STACK_LABEL } from "../location/task_data.ts";
 
 /** The names of the stack's volumes and folders that a drain of the node takes along. */
 export function dataLeavingWithDrain(view: View, stack: string, nodeId: string): string[] {
-  if (!standbyOf(view, stack) || !keepsAway(view)) return [];
+  if (!standbyOf(view, stack)) return [];
   const names = [...view.all("service")]
     .filter((service) => service.Spec.Labels?.[STACK_LABEL] === stack && canFollowData(service))
     .flatMap((service) => usedData(view, service))

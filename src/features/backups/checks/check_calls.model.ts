@@ -35,12 +35,11 @@ export type Inspection = Infer<typeof Inspection>;
 
 /** `isPacked` sends all arguments as one JSON text. */
 const longRunning = {
-  level: 5,
   isPacked: true,
   timeoutMs: UNLIMITED,
 } as const;
 
-export const CHECK_CALLS = callTable("volumes", {
+export const CHECK_CALLS = callTable({
   /** Checks the repository. It changes nothing, and takes no lock. */
   "backup-inspect": { ...longRunning, args: Inspection, answer: RepositoryCheck },
   /** Takes lost data out of restic's index, so that the next backup stores it again. */

@@ -10,11 +10,9 @@ import { silentLogger } from "@/src/base/log.ts";
 import { perform } from "@/src/core/control/perform.ts";
 import { MemoryStore } from "@/src/core/store/memory_store.ts";
 import { Transaction } from "@/src/core/store/transaction.ts";
-import { levelsOf } from "@/src/model/levels.ts";
 import type { Cluster } from "@/src/model/cluster/cluster.ts";
 import type { Node } from "@/src/model/nodes/node.ts";
 import type { Service } from "@/src/model/services/service.ts";
-import { DATA_LEVEL } from "@/src/model/data/volume.ts";
 import { VolumeBackups } from "./run_jobs.ts";
 import {
   type LeaderVolumesOptions,
@@ -25,6 +23,7 @@ import { FEATURES } from "@/src/wiring/features.ts";
 import { Faults } from "@/src/base/faults.ts";
 import { sleep } from "@/src/base/clock.ts";
 import { gapProblems } from "../save/core/gap_problems.ts";
+import { OWN_LEVELS } from "@/src/model/upgrade/format.ts";
 
 const SAVED = { snapshot: "1234567890", bytes: 100, added: 10, pauseMs: 5 };
 
@@ -86,8 +85,8 @@ function world() {
     );
     const Description = {
       Hostname: "node1",
-      Levels: levelsOf(FEATURES),
-      Volumes: { Level: DATA_LEVEL },
+      Levels: OWN_LEVELS,
+      Volumes: {},
     };
     const node = { ID: "node1", Role: "worker", Spec: {}, Status: { State: "ready" }, Description };
     tx.create("node", node as Node);
@@ -444,7 +443,7 @@ Deno.test("a restore that a node of 0.3.0 has begun to put in place waits for it
   for (let turn = 0; turn < 100; turn++) await clock.advance(10_000);
   assert.match(volume("a").Job!.Problem!, NEEDS_UPGRADE);
   assert.deepEqual(seen, []);
-  describe(levelsOf(FEATURES));
+  describe(OWN_LEVELS);
   await clock.advance(15_000);
   await answer("replace", []);
   assert.deepEqual([volume("a").Job, volume("a").LastRestore?.Problem], [undefined, undefined]);

@@ -6,10 +6,9 @@ import { TaskPorts } from "./task_ports.ts";
 const AccessMark = obj({ Service: str, Mark: num });
 export type AccessMark = Infer<typeof AccessMark>;
 
-export const PROXY_CALLS = callTable("domains", {
+export const PROXY_CALLS = callTable({
   /** Answers with each service's number of requests. */
   "proxy-requests": {
-    level: 1,
     timeoutMs: 5_000,
     jsonBytes: 1024 * 1024,
     args: noArgs,
@@ -17,14 +16,12 @@ export const PROXY_CALLS = callTable("domains", {
   },
   /** Answers with the marks of the configuration that the proxy runs, and of the next one. */
   "proxy-access": {
-    level: 6,
     timeoutMs: 5_000,
     jsonBytes: 4 * 1024 * 1024,
     args: noArgs,
     answer: list(AccessMark),
   },
   "proxy-check": {
-    level: 1,
     timeoutMs: 5 * 60_000,
     jsonBytes: 16 * 1024,
     args: obj({ config: str }),
@@ -32,7 +29,6 @@ export const PROXY_CALLS = callTable("domains", {
     isVerbatim: true,
   },
   "task-ports": {
-    level: 2,
     timeoutMs: 5_000,
     jsonBytes: 128 * 1024,
     args: obj({ task: str }),

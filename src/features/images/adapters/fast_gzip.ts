@@ -5,8 +5,8 @@ import { largePieces } from "./large_pieces.ts";
 /** Each block is compressed separately, as one member of the gzip file (RFC 1952, section 2.2). */
 const BLOCK_BYTES = 1024 * 1024;
 /**
- * Level 2 is twice as fast as the usual level 6. The output for a layer of programs and libraries
- * is 10 % larger.
+ * This compression is twice as fast as the usual 6. The output for a layer of programs and
+ * libraries is 10 % larger.
  */
 const LEVEL = 2;
 const SAMPLES = 8;

@@ -1,15 +1,14 @@
 import { bool, type Infer, num, obj, oneOf, opt, str, uint } from "@/src/model/json.ts";
 import { callTable, maybe, noAnswer, noArgs, UNLIMITED } from "@/src/model/calls/node_call.ts";
 
-const long = { level: 1, timeoutMs: UNLIMITED };
+const long = { timeoutMs: UNLIMITED };
 
 /** Whether an image's registry serves it. `unknown` means that the registry cannot be asked. */
 const ImageOrigin = oneOf(["served", "gone", "unknown"]);
 export type ImageOrigin = Infer<typeof ImageOrigin>;
 
-export const IMAGE_CALLS = callTable("images", {
+export const IMAGE_CALLS = callTable({
   "credential-helper": {
-    level: 1,
     timeoutMs: 5_000,
     jsonBytes: 1_000,
     args: obj({ name: str }),
@@ -25,14 +24,12 @@ export const IMAGE_CALLS = callTable("images", {
    * digest, or with `onlyHeld` if no deployment has given it its `heldName`.
    */
   "image-store": {
-    level: 6,
     timeoutMs: UNLIMITED,
     args: obj({ image: str, onlyHeld: maybe(bool, false) }),
     answer: bool,
   },
   /** Asks an image's registry. `auth` is the login that came with the service. */
   "image-origin": {
-    level: 8,
     timeoutMs: 60_000,
     args: obj({ image: str, auth: opt(str) }),
     answer: ImageOrigin,
@@ -41,7 +38,7 @@ export const IMAGE_CALLS = callTable("images", {
    * Stores the engine's image of this name in the cluster. Answers with the copy's digest, or with
    * an empty text if the engine lacks the image.
    */
-  "image-rescue": { level: 8, timeoutMs: UNLIMITED, args: obj({ image: str }), answer: str },
+  "image-rescue": { timeoutMs: UNLIMITED, args: obj({ image: str }), answer: str },
   /** Answers with the freed bytes. */
   "image-sweep": { ...long, args: noArgs, answer: maybe(num, 0) },
 });

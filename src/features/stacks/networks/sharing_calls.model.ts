@@ -3,7 +3,7 @@ import { bool, list, obj, str } from "@/src/model/json.ts";
 import { callTable } from "@/src/model/calls/node_call.ts";
 import { LocalNetwork } from "./local_network.model.ts";
 
-export const SHARING_CALLS = callTable("stacks", {
+export const SHARING_CALLS = callTable({
   /** The engine's own network of this name, as a list with one entry or none. */
   "local-network": {
     timeoutMs: 30_000,

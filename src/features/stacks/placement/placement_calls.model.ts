@@ -22,12 +22,11 @@ export const equipmentText = ({ Equipment = {}, Engine, Overlay }: NodeDescripti
     Overlay?.Problem,
   ]);
 
-export const PLACEMENT_CALLS = callTable("stacks", {
+export const PLACEMENT_CALLS = callTable({
   /** Makes the node report its description to the leader now. It answers with `equipmentText`. */
-  "equipment": { level: 4, timeoutMs: 5_000, args: noArgs, answer: str },
+  "equipment": { timeoutMs: 5_000, args: noArgs, answer: str },
   /** The programs that listen at these ports, by keys such as `tcp/80`. */
   "port-users": {
-    level: 4,
     timeoutMs: 5_000,
     args: obj({ ports: list(AskedPort) }),
     answer: map(str),

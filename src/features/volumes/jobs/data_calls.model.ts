@@ -63,14 +63,13 @@ const source = { ...ticket, store, address: str };
 const timeoutMs = 15 * 60_000;
 /** A node that receives data reports its progress every second. */
 const receiving = { timeoutMs: UNLIMITED, silenceMs: 90_000 };
-const editing = { level: 5, timeoutMs: 15_000 };
+const editing = { timeoutMs: 15_000 };
 
-export const DATA_CALLS = callTable("volumes", {
+export const DATA_CALLS = callTable({
   /** Names the volumes that are in use or not empty. */
-  "volumes": { level: 1, timeoutMs, args: noArgs, answer: list(str) },
+  "volumes": { timeoutMs, args: noArgs, answer: list(str) },
   /** The sizes of these volumes, and of the data that the node has set aside. */
   "volume-sizes": {
-    level: 1,
     timeoutMs,
     args: obj({ names }),
     answer: obj({
@@ -84,7 +83,6 @@ export const DATA_CALLS = callTable("volumes", {
   },
   /** Pulls an image. */
   "volume-image": {
-    level: 1,
     timeoutMs,
     args: obj({ image: str, auth: opt(str) }),
     answer: noAnswer,
@@ -93,26 +91,24 @@ export const DATA_CALLS = callTable("volumes", {
    * Deletes received data, or a standby copy. `last` says that it may be the last copy of its data,
    * so it is set aside instead.
    */
-  "volume-drop": { level: 1, timeoutMs, args: obj({ name, store, last: flag }), answer: noAnswer },
+  "volume-drop": { timeoutMs, args: obj({ name, store, last: flag }), answer: noAnswer },
   /**
    * Removes a volume with its data. `afterTasks` first waits for the containers of its tasks to go,
    * because their services have just been removed.
    */
   "volume-remove": {
-    level: 1,
     timeoutMs,
     args: obj({ name, afterTasks: opt(bool) }),
     answer: noAnswer,
   },
 
   /** Describes all named volumes, and these folders and anonymous volumes. */
-  "data": { level: 2, timeoutMs, args: obj({ folders: texts }), answer: list(NodeData) },
+  "data": { timeoutMs, args: obj({ folders: texts }), answer: list(NodeData) },
   /**
    * Lets another node fetch the data once, with the ticket in the answer. `strangers` are the
    * containers that use the data and are no tasks. `to` is the id of the other node.
    */
   "data-offer": {
-    level: 2,
     timeoutMs,
     args: obj({ names, quiet, to: str }),
     answer: obj({ ...ticket, sizes: list(int), strangers: list(str) }),
@@ -125,7 +121,6 @@ export const DATA_CALLS = callTable("volumes", {
    * A standby copy answers with the data that it has `Lost`.
    */
   "data-fetch": {
-    level: 2,
     ...receiving,
     args: obj({
       ...source,
@@ -148,33 +143,30 @@ export const DATA_CALLS = callTable("volumes", {
    * stay where they are.
    */
   "data-sent": {
-    level: 2,
     timeoutMs,
     args: obj({ names, move: str, at: str, inProject: names }),
     answer: noAnswer,
   },
   /** Whether the node has put the received data in place, for the job with the time `at`. */
-  "data-adopted": { level: 2, timeoutMs, args: obj({ name, at: str }), answer: flag },
+  "data-adopted": { timeoutMs, args: obj({ name, at: str }), answer: flag },
   /** Sets the data aside that this move has taken to another node. */
-  "data-leave": { level: 2, timeoutMs, args: obj({ name, move: str }), answer: noAnswer },
+  "data-leave": { timeoutMs, args: obj({ name, move: str }), answer: noAnswer },
   /** Deletes the set-aside data with these ids. Answers with the deleted ids. */
-  "data-prune": { level: 2, timeoutMs: UNLIMITED, args: obj({ ids: texts }), answer: list(str) },
+  "data-prune": { timeoutMs: UNLIMITED, args: obj({ ids: texts }), answer: list(str) },
 
   /** The node's own records of its data, after a restore of the cluster. */
   "data-recall": {
-    level: 3,
     timeoutMs: 15_000,
     args: obj({ node: str }),
     answer: list(DataRecord),
   },
   /** The containers outside fleet that mount the data. */
-  "data-users": { level: 3, timeoutMs, args: obj({ names }), answer: list(Stranger) },
+  "data-users": { timeoutMs, args: obj({ names }), answer: list(Stranger) },
   /**
    * The older states of this data that the node has set aside. `Partial` has the ids of those with
    * only the files that a restore has changed.
    */
   "data-aside": {
-    level: 3,
     timeoutMs,
     args: obj({ names }),
     answer: obj({
@@ -183,30 +175,27 @@ export const DATA_CALLS = callTable("volumes", {
     }),
   },
   /** Deletes the expired data that moves have set aside, except that of `names`. */
-  "moved-expire": { level: 7, timeoutMs, args: obj({ names }), answer: noAnswer },
+  "moved-expire": { timeoutMs, args: obj({ names }), answer: noAnswer },
   /** Ends the expiry of the data that the last move of `name` has set aside. */
-  "moved-keep": { level: 8, timeoutMs, args: obj({ name }), answer: noAnswer },
+  "moved-keep": { timeoutMs, args: obj({ name }), answer: noAnswer },
   /** What a move of these parts to the node would set aside. */
   "data-present": {
-    level: 8,
     timeoutMs,
     args: obj({ parts: list(ArrivingPart) }),
     answer: PresentData,
   },
   /** The other names of the same data. */
   "data-aliases": {
-    level: 3,
     timeoutMs: 10_000,
     args: obj({ name, folders: texts }),
     answer: list(str),
   },
   /** Fails if the server of one of these volumes and folders does not answer. */
-  "data-mounts": { level: 4, timeoutMs, args: obj({ names }), answer: noAnswer },
+  "data-mounts": { timeoutMs, args: obj({ names }), answer: noAnswer },
   /** The ids of the containers that a person has paused. fleet's own freezes do not count. */
-  "paused-containers": { level: 6, timeoutMs: 2_000, args: noArgs, answer: list(str) },
+  "paused-containers": { timeoutMs: 2_000, args: noArgs, answer: list(str) },
   /** A text that changes with every change of the data. Absent if the node cannot promise that. */
   "data-fingerprint": {
-    level: 6,
     timeoutMs,
     args: obj({ names }),
     answer: obj({ fingerprint: opt(str) }),
@@ -217,7 +206,6 @@ export const DATA_CALLS = callTable("volumes", {
    * has touched one. The next transfer then compares the whole copy with its source.
    */
   "copy-state": {
-    level: 7,
     timeoutMs,
     args: obj({ names, examines: flag }),
     answer: CopyStates,
@@ -227,29 +215,26 @@ export const DATA_CALLS = callTable("volumes", {
    * `hasDiskFailed` is set instead if the disk of one of the folders has failed.
    */
   "data-stranger": {
-    level: 6,
     timeoutMs,
     args: obj({ names }),
     answer: obj({ name: opt(str), hasDiskFailed: opt(bool) }),
   },
   /** The ids of the tasks that can write to the data. */
-  "data-tasks": { level: 3, timeoutMs, args: obj({ names }), answer: list(str) },
+  "data-tasks": { timeoutMs, args: obj({ names }), answer: list(str) },
   /** Fails unless each `name`, with this size, fits on the node under that name and as `to`. */
   "data-room": {
-    level: 3,
     timeoutMs,
     args: obj({ parts: list(obj({ name, to: name, bytes: int })) }),
     answer: noAnswer,
   },
   /** Gives a folder another path, for `fleet eject`. */
   "data-rename": {
-    level: 3,
     timeoutMs: UNLIMITED,
     args: obj({ name, to: name }),
     answer: noAnswer,
   },
   /** Whether `data-rename` has brought the folder to `to`. */
-  "data-renamed": { level: 3, timeoutMs, args: obj({ name, to: name }), answer: flag },
+  "data-renamed": { timeoutMs, args: obj({ name, to: name }), answer: flag },
   /**
    * The three steps that bring a person's edit of a project's text file to another node: the
    * project's node reads it, the other node applies it, and the first notes the new digest. `base`
@@ -268,5 +253,5 @@ export const DATA_CALLS = callTable("volumes", {
   },
   "edit-sent": { ...editing, args: obj({ name, digest: str }), answer: noAnswer },
   /** Adds labels to a volume. */
-  "volume-label": { level: 3, timeoutMs, args: obj({ name, labels }), answer: noAnswer },
+  "volume-label": { timeoutMs, args: obj({ name, labels }), answer: noAnswer },
 });

@@ -3,7 +3,6 @@ import type { Duplex } from "@/src/base/duplex.ts";
 import { answerConnection } from "@/src/base/http/answer.ts";
 import { SeededRandom } from "@/src/base/random.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
-import { DATA_LEVEL } from "@/src/model/data/volume.ts";
 import { MemoryLeaseStorage } from "@/src/roles/agent/lease_ports.ts";
 import { FakeExecutor } from "../../../support/fake_executor.ts";
 import type { MemoryWitnessDoors } from "../../../support/memory_witness_doors.ts";
@@ -14,8 +13,6 @@ import { Disk } from "./disk.ts";
 import { isPath, mountsOf, type Program, titleOf } from "./history.ts";
 import { silentLogger } from "@/src/base/log.ts";
 import { DataGuard } from "@/src/features/volumes/guard/node/data_guard.ts";
-import { levelsOf } from "@/src/model/levels.ts";
-import { FEATURES } from "@/src/wiring/features.ts";
 
 const MAX_STOP_MS = 2_000;
 const MAX_SLOW_STOP_MS = 40_000;
@@ -81,7 +78,6 @@ export class Machine {
     this.node = new SimNode(id, {
       ...{ clock: time, random: new SeededRandom(random.uint32()), managers, weather, executor },
       address: this.address,
-      levels: levelsOf(FEATURES),
       parts: {
         // Each start of the agent reads this.
         get data() {
@@ -102,7 +98,7 @@ export class Machine {
     executor.description = {
       ...executor.description,
       Hostname: this.name,
-      Volumes: { Level: DATA_LEVEL },
+      Volumes: {},
     };
     this.#addData();
     this.node.connected = !this.troubles.has("cut");

@@ -5,14 +5,11 @@ import { silentLogger } from "@/src/base/log.ts";
 import { SeededRandom } from "@/src/base/random.ts";
 import { DataGuard } from "@/src/features/volumes/guard/node/data_guard.ts";
 import type { Assignment } from "@/src/model/calls/session.ts";
-import { DATA_LEVEL } from "@/src/model/data/volume.ts";
-import { levelsOf } from "@/src/model/levels.ts";
 import type { MachineProbe } from "@/src/model/networks/machine_probe.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import type { AgentOptions } from "@/src/roles/agent/agent_options.ts";
 import { MemoryLeaseStorage } from "@/src/roles/agent/lease_ports.ts";
 import { Outages } from "@/src/roles/manager/outages.ts";
-import { FEATURES } from "@/src/wiring/features.ts";
 import { FakeExecutor } from "../../../support/fake_executor.ts";
 import { type HostWorld, lookAt, volumeNames } from "../data/answers.ts";
 import { Disk } from "../data/disk.ts";
@@ -131,7 +128,6 @@ export class Machine {
       weather: { calm: true },
       executor: this.executor,
       address: world.isBehindNat(this) ? ROUTER_ADDRESS : this.address,
-      levels: levelsOf(FEATURES),
       reaches: (work) => world.reaches(this, world.quorum.machineOf(work)),
       parts: this.#agentParts(id),
     });
@@ -179,7 +175,7 @@ export class Machine {
 
   #equipEngine(): void {
     const { executor, disk, world: { time, random } } = this;
-    const Volumes = { Level: DATA_LEVEL };
+    const Volumes = {};
     const outer = this.world.isForwardedTo(this) && { PublicAddr: ROUTER_ADDRESS };
     const Overlay = { Addr: this.address, OwnAddrs: [this.address], ...outer };
     executor.description = { ...executor.description, Hostname: this.name, Volumes, Overlay };

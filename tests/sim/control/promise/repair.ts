@@ -2,8 +2,6 @@
 import { initialClusterSpec } from "@/src/core/control/cluster.ts";
 import type { AppStatus } from "@/src/features/stacks/status/app_status.model.ts";
 import { CLUSTER_DEFAULTS } from "@/src/model/cluster/cluster.ts";
-import { levelsOf } from "@/src/model/levels.ts";
-import { FEATURES } from "@/src/wiring/features.ts";
 import type { Machine } from "./machine.ts";
 import type { AppOptions } from "./options.ts";
 import type { Person } from "./person.ts";
@@ -11,6 +9,7 @@ import { machinesOf } from "./promises.ts";
 import { Refusal } from "./terminal.ts";
 import type { World } from "./world.ts";
 import { slotsWithDataOn } from "@/src/core/data/location/places.ts";
+import { OWN_LEVELS } from "@/src/model/upgrade/format.ts";
 
 /** It covers the longest wait of a return after three losses of a home, and a failing update. */
 const WELL_WITHIN_MS = 25 * 60_000;
@@ -31,7 +30,7 @@ export async function found(person: Person): Promise<void> {
       RootCA: { CACert: "", CAKey: "key", JoinTokens: { Worker: "", Manager: "" } },
       DefaultAddrPool: [...CLUSTER_DEFAULTS.addrPool],
       SubnetSize: CLUSTER_DEFAULTS.subnetSize,
-      Levels: levelsOf(FEATURES),
+      Levels: OWN_LEVELS,
       Policy: { Volumes: "stay" },
     })
   ));

@@ -6,9 +6,7 @@ import { hasSucceeded } from "@/src/features/stacks/deploy/deployments.client.ts
 import type { DeployRequest } from "@/src/features/stacks/request/request.model.ts";
 import type { Deployment } from "@/src/features/stacks/records/model/stack.ts";
 import { CLUSTER_DEFAULTS } from "@/src/model/cluster/cluster.ts";
-import { levelsOf } from "@/src/model/levels.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
-import { FEATURES } from "@/src/wiring/features.ts";
 import { AsyncTime } from "../async_time.ts";
 import { Managers } from "../managers.ts";
 import { SimNode } from "../node.ts";
@@ -39,7 +37,7 @@ export class StackWorld {
     const random = new SeededRandom(1);
     const managers = this.managers = new Managers(this.time, random, 3);
     const weather = { calm: true, instant: true };
-    const options = { clock: this.time, random, managers, weather, levels: levelsOf(FEATURES) };
+    const options = { clock: this.time, random, managers, weather };
     this.nodes = Array.from({ length: nodes }, (_, i) => {
       const node = new SimNode(`n${i + 1}`, options);
       this.#runPrograms(node);

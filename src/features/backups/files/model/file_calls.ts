@@ -23,13 +23,12 @@ const putting = {
   isDryRun: bool,
 };
 const common = {
-  level: 6,
   isPacked: true,
   timeoutMs: UNLIMITED,
   silenceMs: 600_000,
 } as const;
 
-export const FILE_CALLS = callTable("volumes", {
+export const FILE_CALLS = callTable({
   /** Describes a file, or lists a folder. `Entry` is absent if the snapshot lacks the path. */
   "backup-files": {
     ...common,
@@ -46,14 +45,12 @@ export const FILE_CALLS = callTable("volumes", {
   /** The versions of a file, or of a folder's entries that fit, which the first backup lacks. */
   "backup-versions": {
     ...common,
-    level: 7,
     args: obj({ ...search, pattern: opt(str) }),
     answer: obj({ Versions: list(obj({ ...FileFacts.entries, Backup: str })), IsCut: bool }),
     isVerbatim: true,
   },
   /** Sends a file or folder as a tar archive, in which it has the name `as`. */
   "backup-archive": {
-    level: 6,
     isPacked: true,
     timeoutMs: 600_000,
     args: obj({ ...saved, as: str }),

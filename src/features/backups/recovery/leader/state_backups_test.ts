@@ -7,14 +7,13 @@ import { resultLines } from "@/src/base/http/result_lines.ts";
 import { silentLogger } from "@/src/base/log.ts";
 import type { Infer } from "@/src/model/json.ts";
 import { clusterOf } from "@/src/model/view.ts";
-import { levelsOf } from "@/src/model/levels.ts";
-import { FEATURES } from "@/src/wiring/features.ts";
 import type { STATE_CALLS } from "../../repository/model/backup_calls.ts";
 import { StateBackups } from "./state_backups.ts";
 import {
   type LeaderVolumesOptions,
   VolumeWork,
 } from "@/src/features/volumes/jobs/volume_work.leader.ts";
+import { OWN_LEVELS } from "@/src/model/upgrade/format.ts";
 
 const PASSWORD = "the person's password";
 const MINUTE_MS = 60_000;
@@ -28,7 +27,7 @@ function world() {
       Role: id === "n1" ? "manager" : "worker",
       Description: { ...node.Description, Levels },
     }));
-  for (const id of ["n1", "n2"]) describe(id, levelsOf(FEATURES));
+  for (const id of ["n1", "n2"]) describe(id, OWN_LEVELS);
   cluster.perform("repository.set", { url: "/nas", password: PASSWORD, env: {} });
   /** Each state in the repository, as `NODE, its password, the password of the seal`. */
   const saved: string[] = [];

@@ -89,33 +89,29 @@ const long = { isPacked: true, timeoutMs: UNLIMITED } as const;
 const listing = { ...long, resultChars: 128 * 1024 * 1024 } as const;
 const minutes = (count: number) => ({ isPacked: true, timeoutMs: count * 60_000 } as const);
 
-export const BACKUP_CALLS = callTable("volumes", {
+export const BACKUP_CALLS = callTable({
   /** Opens the repository, or creates it. `oldFormat` asks for the format of restic before 0.14. */
   "backup-open": {
-    level: 1,
     ...minutes(2),
     args: obj({ access, create: flag, oldFormat: flag }),
     answer: noAnswer,
   },
   /** Answers with those of the names whose data shares a disk with the repository's folder. */
   "backup-disk": {
-    level: 5,
     ...minutes(2),
     args: obj({ folder: str, names: list(DataName) }),
     answer: texts,
   },
   /** Answers with those of the names that a backup cannot save now. */
   "backup-examine": {
-    level: 6,
     ...minutes(2),
     args: obj({ names: list(DataName) }),
     answer: maybe(list(obj({ name: str, problem: str })), []),
   },
   /** Takes a live snapshot while the tasks run. Answers with its id. */
-  "backup-read": { level: 1, ...long, args: obj({ ...subject, quiet }), answer: str },
+  "backup-read": { ...long, args: obj({ ...subject, quiet }), answer: str },
   /** Takes the final snapshot, while the containers are frozen or stopped. */
   "backup-save": {
-    level: 1,
     ...long,
     args: obj({
       ...subject,
@@ -128,19 +124,17 @@ export const BACKUP_CALLS = callTable("volumes", {
     answer: Saved,
   },
   /** Runs the containers' commands for the end of a backup. */
-  "backup-after": { level: 1, ...long, args: obj({ ...subject, isSaved: flag }), answer: noAnswer },
+  "backup-after": { ...long, args: obj({ ...subject, isSaved: flag }), answer: noAnswer },
   /** Reads the owners and modes of data that a backup leaves out. */
   "backup-blanks": {
-    level: 8,
     timeoutMs: 30_000,
     args: obj({ names: list(DataName) }),
     answer: list(Blank),
   },
   /** Removes stale locks of the repository. */
-  "backup-unlock": { level: 1, ...long, args: obj({ access }), answer: noAnswer },
+  "backup-unlock": { ...long, args: obj({ access }), answer: noAnswer },
   /** Removes the snapshots that `keep` no longer covers, and with `prune` their data. */
   "backup-tidy": {
-    level: 1,
     ...long,
     args: obj({
       ...subject,
@@ -161,14 +155,12 @@ export const BACKUP_CALLS = callTable("volumes", {
   },
   /** Lists snapshots. `newest` keeps only the newest backup of the same data. */
   "backup-list": {
-    level: 1,
     ...listing,
     args: obj({ access, name: opt(DataName), newest: opt(bool) }),
     answer: list(ListedSnapshot),
   },
   /** Reads a whole snapshot to verify it. Answers with its size. */
   "backup-check": {
-    level: 1,
     ...long,
     args: obj({ access, name: opt(DataName), snapshot }),
     answer: uint,
@@ -176,51 +168,45 @@ export const BACKUP_CALLS = callTable("volumes", {
 
   /** Fails while a container uses the data. */
   "backup-unused": {
-    level: 2,
     timeoutMs: 15 * 60_000,
     args: obj({ name: DataName }),
     answer: noAnswer,
   },
   /** Answers with restic's version. */
-  "backup-restic": { level: 3, ...minutes(2), args: obj({ access }), answer: maybe(str, "") },
+  "backup-restic": { ...minutes(2), args: obj({ access }), answer: maybe(str, "") },
   /**
    * Several nodes can freeze their containers together, and then wait for each other at each step.
    * This lets a node go past `step` of the freeze `id`, which is the `moment` of `backup-save`.
    */
   "moment-pass": {
-    level: 3,
     timeoutMs: 15 * 60_000,
     args: obj({ id: str, step: str }),
     answer: noAnswer,
   },
   /** Lists the backups of one stack, or of all. */
   "backup-stacks": {
-    level: 3,
     ...listing,
     args: obj({ access, stack: opt(str) }),
     answer: list(StackBackup),
   },
   /** Where each path leads, also a missing one. Empty for a link that leads to nothing. */
-  "real-paths": { level: 8, timeoutMs: 30_000, args: obj({ paths: list(str) }), answer: list(str) },
+  "real-paths": { timeoutMs: 30_000, args: obj({ paths: list(str) }), answer: list(str) },
   /** Whether a project's file or folder differs from the cluster's copy, which has `digest`. */
   "project-edited": {
-    level: 5,
     timeoutMs: 30_000,
     args: obj({ path: str, digest: str, hollow: maybe(list(str), []) }),
     answer: bool,
   },
   /** Writes a project's files. A `ProjectOrder` arrives in pieces; only the last answer counts. */
   "project-write": {
-    level: 5,
     ...minutes(2),
     args: obj({ stack: str, offset: uint, text: str, isLast: bool }),
     answer: WrittenProject,
   },
   /** Stores the record of a stack's backup. Answers the last piece with its snapshot's id. */
-  "backup-record": { level: 3, ...long, args: obj({ ...subject, piece }), answer: str },
+  "backup-record": { ...long, args: obj({ ...subject, piece }), answer: str },
   /** Reads a piece of the record of a stack's backup. */
   "backup-recall": {
-    level: 3,
     ...long,
     args: obj({ access, snapshot, piece }),
     answer: obj({ Text: str, IsLast: bool }),
@@ -232,22 +218,20 @@ export const BACKUP_CALLS = callTable("volumes", {
  * The calls about the repository's keys, and about the cluster's own state (its store) and images.
  * Each password has two keys: one for the person, and one for the nodes that is derived from it.
  */
-export const STATE_CALLS = callTable("volumes", {
+export const STATE_CALLS = callTable({
   /** Adds the nodes' key to the repository, unless it is there. Answers with that key. */
-  "backup-key": { level: 3, ...minutes(5), args: obj({ access }), answer: NodesKey },
+  "backup-key": { ...minutes(5), args: obj({ access }), answer: NodesKey },
   /**
    * Adds the keys of a new password. Answers with the nodes' new `key`, the id of the person's new
    * key (`ownKey`), and the id of the `old` password's key if it has one.
    */
   "backup-password": {
-    level: 5,
     ...minutes(5),
     args: obj({ access, password: str, old: str }),
     answer: obj({ key: NodesKey, ownKey: str, oldKeys: list(str) }),
   },
   /** Removes the keys of old passwords. */
   "backup-keys-remove": {
-    level: 5,
     ...minutes(5),
     args: obj({ access, keys: texts }),
     answer: noAnswer,
@@ -257,39 +241,34 @@ export const STATE_CALLS = callTable("volumes", {
    * the images that the repository lacks.
    */
   "backup-state": {
-    level: 3,
     ...minutes(5),
     args: obj({ access, ticket: str, bytes: uint, node: str, images: texts }),
     answer: list(str),
   },
   /** Saves the files of an image from this node's registry. */
   "backup-image": {
-    level: 3,
     ...minutes(60),
     args: obj({ access, image: str, files: texts }),
     answer: noAnswer,
   },
   /** Removes old states, and the images that only they need. */
   "backup-state-tidy": {
-    level: 3,
     ...minutes(60),
     args: obj({ access, prune: flag }),
     answer: noAnswer,
   },
   /** Lists the saved states of clusters, or only the state whose snapshot has the id `wanted`. */
   "backup-states": {
-    level: 3,
     ...long,
     args: obj({ access, wanted: opt(str) }),
     answer: list(StateSnapshot),
   },
   /** Restores images into this node's registry. */
   "backup-images-fetch": {
-    level: 3,
     ...long,
     args: obj({ access, images: texts }),
     answer: obj({ files: list(str), problems: list(str) }),
   },
   /** Answers with the encrypted state in a snapshot. */
-  "backup-state-read": { level: 3, ...long, args: obj({ access, snapshot }), answer: "bytes" },
+  "backup-state-read": { ...long, args: obj({ access, snapshot }), answer: "bytes" },
 });

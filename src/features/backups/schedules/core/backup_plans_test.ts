@@ -1,9 +1,7 @@
 import assert from "node:assert/strict";
-import { levelsUpTo } from "@/tests/support/levels.ts";
 import { controlContext } from "@/tests/support/control_context.ts";
 import { makeTask } from "@/tests/support/make_task.ts";
 import type { Cluster } from "@/src/model/cluster/cluster.ts";
-import { FORMAT } from "@/src/model/upgrade/format.ts";
 import type { Node } from "@/src/model/nodes/node.ts";
 import { backupTrouble } from "@/src/core/data/jobs/backup_state.ts";
 import { dueBackups } from "./due_backups.ts";
@@ -17,6 +15,7 @@ import { endMove } from "@/src/features/volumes/moves/core/move_ends.ts";
 import { reportVolumes } from "@/src/features/volumes/inventory/core/volume_reports.ts";
 import { methods } from "../../core/methods.ts";
 import { dropJobs } from "@/src/features/volumes/jobs/core/drop_jobs.ts";
+import { OWN_LEVELS } from "@/src/model/upgrade/format.ts";
 
 const REPOSITORY = { url: "/backup", password: "a long password", env: {} };
 const HOUR_MS = 3_600_000;
@@ -33,7 +32,7 @@ function world() {
   const { tx } = context;
   tx.create("cluster", { ID: "c", Spec: { Name: "default" } } as Cluster);
   for (const ID of ["node1", "node2"]) {
-    const Description = { Hostname: ID, Levels: levelsUpTo(FORMAT), Volumes: {} };
+    const Description = { Hostname: ID, Levels: OWN_LEVELS, Volumes: {} };
     tx.create("node", { ID, Spec: {}, Status: { State: "ready" }, Description } as Node);
   }
   const Mounts = [{ Type: "volume" as const, Source: "db_data", Target: "/data" }];

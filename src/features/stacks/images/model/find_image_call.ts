@@ -9,9 +9,8 @@ import { callTable } from "@/src/model/calls/node_call.ts";
 const ImagePlace = oneOf(["here", "registry", "refused", "nowhere"]);
 export type ImagePlace = Infer<typeof ImagePlace>;
 
-export const FIND_IMAGE_CALLS = callTable("stacks", {
+export const FIND_IMAGE_CALLS = callTable({
   "find-image": {
-    level: 4,
     timeoutMs: 10_000,
     args: obj({ image: str, asksRegistry: bool }),
     answer: ImagePlace,

@@ -59,7 +59,7 @@ function keepsEdits(view: View, service: Service, plan: ServicePlan): boolean {
  * `next` allows originals.
  */
 function hasContainerOn(view: View, service: Service, nodeId: string, next: ServiceSpec): boolean {
-  const canMount = mountsInPlace(view, next);
+  const canMount = mountsInPlace(next);
   return [...view.tasksOfService(service.ID)]
     .some((task) => (task.Plain || canMount) && task.Kept && task.NodeID === nodeId);
 }

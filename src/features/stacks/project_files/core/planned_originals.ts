@@ -69,7 +69,7 @@ function plannedForService(
   );
   // A checkout may have given a private file another owner than the container expects.
   const needsReadable = project.Folder.CheckedOut !== undefined ||
-    beginsOnCopies(view, current, spec);
+    beginsOnCopies(current, spec);
   return needsReadable ? { ...originals, NeedsReadable: true } : originals;
 }
 
@@ -77,11 +77,11 @@ function plannedForService(
  * Whether the service's first containers had copies, or will have them. Such a service may rely on
  * the copies being readable for all users (`NeedsReadable`). The answer never changes.
  */
-function beginsOnCopies(view: View, current: Service | undefined, spec: ServiceSpec): boolean {
+function beginsOnCopies(current: Service | undefined, spec: ServiceSpec): boolean {
   if (current?.Originals) return current.Originals.NeedsReadable === true;
   const hasCopies = copyIds(current?.Spec.TaskTemplate?.ContainerSpec).size > 0;
   // `mountsInPlace` is false for a spec that cannot have originals, as with several replicas.
-  return hasCopies || !mountsInPlace(view, spec);
+  return hasCopies || !mountsInPlace(spec);
 }
 
 /**

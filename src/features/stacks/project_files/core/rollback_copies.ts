@@ -13,7 +13,7 @@ export function olderCopies(view: View, after: View, services: readonly ServiceP
     const now = view.byName("service", name);
     const next = after.byName("service", name);
     if (!now || !next) return [];
-    const paths = changedOriginals(view, now, next.Spec).map((file) => file.Source);
+    const paths = changedOriginals(now, next.Spec).map((file) => file.Source);
     if (paths.length === 0) return [];
     const list = paths.join(", ");
     return `service ${name} gets an older copy of ${list}, and sees no edits there until "fleet up" in the project's folder`;

@@ -66,7 +66,7 @@ export function recordEdits(tx: Transaction, serviceId: string, edits?: StoredEd
   tx.update("service", service);
   for (const task of [...tx.tasksOfService(serviceId)]) {
     const isWaiting = compareStates(task.Status.State, "assigned") < 0;
-    if (isWaiting) tx.update("task", withEdits(task, editsOfNextTask(tx, service)));
+    if (isWaiting) tx.update("task", withEdits(task, editsOfNextTask(service)));
   }
 }
 

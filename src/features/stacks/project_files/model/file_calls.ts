@@ -4,7 +4,7 @@ import { callTable, maybe } from "@/src/model/calls/node_call.ts";
 import { FileContent } from "./file_content.ts";
 import { DetachedMount } from "./stale_files.ts";
 
-export const FILE_CALLS = callTable("stacks", {
+export const FILE_CALLS = callTable({
   /**
    * The mounts of running tasks that no longer show the file at their source path, for example
    * because an editor has replaced the file. An empty `stack` asks about all stacks.

@@ -16,7 +16,6 @@ import { partOf } from "@/src/model/project_files/packed_files.ts";
 import type { Service } from "@/src/model/services/service.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { makesSameTasks } from "@/src/model/services/significant_spec.ts";
-import type { View } from "@/src/model/view.ts";
 
 /**
  * The entries that a service gets when it returns from the state `now` to the state `before`. A
@@ -80,9 +79,9 @@ function withoutFilesAt(spec: ServiceSpec, targets: readonly string[]): ServiceS
 }
 
 /** The originals that the service mounts now, and that the spec `next` would replace by a copy. */
-export function changedOriginals(view: View, service: Service, next: ServiceSpec): Original[] {
+export function changedOriginals(service: Service, next: ServiceSpec): Original[] {
   const nextIds = copyIds(next.TaskTemplate?.ContainerSpec);
-  const mounted = originalsOfNextTask(view, service)?.Files ?? [];
+  const mounted = originalsOfNextTask(service)?.Files ?? [];
   return mounted.filter(({ Target }) =>
     nextIds.has(Target) && !standsFor(service.Originals!, Target, nextIds.get(Target))
   );

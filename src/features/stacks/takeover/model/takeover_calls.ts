@@ -3,7 +3,7 @@ import { list } from "@/src/model/json.ts";
 import { callTable, noArgs } from "@/src/model/calls/node_call.ts";
 import { FoundProject } from "./compose_projects.ts";
 
-export const TAKEOVER_CALLS = callTable("stacks", {
+export const TAKEOVER_CALLS = callTable({
   /** The projects of Docker Compose on the node's engine. */
-  "compose-projects": { level: 3, timeoutMs: 5_000, args: noArgs, answer: list(FoundProject) },
+  "compose-projects": { timeoutMs: 5_000, args: noArgs, answer: list(FoundProject) },
 });

@@ -14,30 +14,26 @@ export const MAX_PORTS = 100;
 const OwnPorts = obj({ Listening: list(str), Exposed: list(str) });
 export type OwnPorts = Infer<typeof OwnPorts>;
 
-export const UPDATE_CALLS = callTable("updates", {
+export const UPDATE_CALLS = callTable({
   /** Pulls the image, and answers with the paths of its volumes. The caller limits the time. */
   "update-image": {
-    level: 3,
     timeoutMs: UNLIMITED,
     args: obj({ image: str, auth: maybe(str, "") }),
     answer: list(str),
   },
   /** Answers with the HTTP status, 0 for any other answer, and nothing if nothing listens. */
   "update-probe": {
-    level: 3,
     timeoutMs: 20_000,
     args: obj({ container: str, probe: Probe }),
     answer: maybe(int),
   },
   /** Answers with nothing if the container does not run. */
   "update-ports": {
-    level: 4,
     timeoutMs: 20_000,
     args: obj({ container: str }),
     answer: maybe(OwnPorts),
   },
   "update-log": {
-    level: 3,
     timeoutMs: 20_000,
     isVerbatim: true,
     args: obj({ container: str }),

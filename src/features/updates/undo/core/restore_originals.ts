@@ -76,7 +76,7 @@ export function editWarnings(view: View, specs: readonly ServiceSpec[]): string[
     const next = withNetworkIds(view, spec);
     // One service with any other change is enough: the update is then more than edits.
     if (!service || !changesOnlyOriginals(service.Spec, next, service.Originals)) return [];
-    const paths = changedOriginals(view, service, spec).map((file) => file.Source).join(", ");
+    const paths = changedOriginals(service, spec).map((file) => file.Source).join(", ");
     if (paths === "") continue;
     warnings.push(
       `service ${spec.Name}: the edits of ${paths} are a part of this update, so its way back takes them back; to keep them, run "fleet restart ${spec.Name}" in the project's folder first`,

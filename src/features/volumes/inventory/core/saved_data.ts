@@ -1,18 +1,10 @@
 /** What a volume's record says about its backups, as far as a start with other data must know. */
-import { nodeLevel } from "@/src/model/levels.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
 import { isReplica } from "@/src/model/data/volume_backup.ts";
 import { slotsWithDataOn } from "@/src/core/data/location/places.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { serviceOfSlot } from "@/src/core/data/location/task_data.ts";
-import { LOSS_LEVEL } from "../levels.model.ts";
-
-/** Whether all nodes are new enough to keep the last good backup before a loss. */
-export const keepsLastGood = (view: View): boolean =>
-  [...view.all("node")].every((node) =>
-    !node.Description || nodeLevel(node, "volumes") >= LOSS_LEVEL
-  );
 
 /**
  * The slots whose data is on this node, in the form of the field `SavedSlots`, which lists the slots

@@ -19,7 +19,7 @@ import { checkIdle, mayBeReplaced } from "@/src/core/data/jobs/reservation.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
 import { isReady } from "@/src/core/data/location/reach.ts";
 import { findVolume, inNewFolder, withOtherData } from "./volume_records.ts";
-import { keepsLastGood, savedSlotsOn } from "./saved_data.ts";
+import { savedSlotsOn } from "./saved_data.ts";
 
 /**
  * Resets a volume on all nodes, or only on `nodeId`. This is a person's consent to the new data, so
@@ -37,8 +37,7 @@ export function resetVolume(
   else resetOnNode(tx, before, nodeId, nowMs);
 
   const after = tx.get("volume", name);
-  // Backups go on only if all nodes are new enough to keep the last backup of the old data.
-  if (!after || !keepsLastGood(tx)) return null;
+  if (!after) return null;
   // `AnewAt` is set where tasks go on with other files. The reset itself may have cleared it.
   const nodesWithNewData = after.Places
     .filter(({ NodeID }) => nodeId === undefined || NodeID === nodeId)

@@ -5,7 +5,6 @@
 import { FleetError } from "@/src/base/errors.ts";
 import { timeText } from "@/src/model/meta.ts";
 import { type Node, nodeName } from "@/src/model/nodes/node.ts";
-import { keepsAway } from "@/src/model/stacks/project_home.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
 import type { MoveCause, VolumeMove } from "@/src/model/data/volume.ts";
@@ -70,7 +69,7 @@ export function moveVolume(
       From: place.NodeID,
       To: target.ID,
       ...(companion === name ? {} : { With: name }),
-      ...(isForDrain && keepsAway(tx) && { Cause: "drain" as const }),
+      ...(isForDrain && { Cause: "drain" as const }),
       Phase: "copy" as const,
       StartedAt: timeText(nowMs),
     };

@@ -9,12 +9,11 @@ import { silentLogger } from "@/src/base/log.ts";
 import { perform } from "@/src/core/control/perform.ts";
 import { MemoryStore } from "@/src/core/store/memory_store.ts";
 import { Transaction } from "@/src/core/store/transaction.ts";
-import { levelsOf } from "@/src/model/levels.ts";
 import type { Node } from "@/src/model/nodes/node.ts";
-import { DATA_LEVEL } from "@/src/model/data/volume.ts";
 import { VolumeMoves } from "./run_moves.ts";
 import { type LeaderVolumesOptions, VolumeWork } from "../../jobs/volume_work.leader.ts";
 import { FEATURES } from "@/src/wiring/features.ts";
+import { OWN_LEVELS } from "@/src/model/upgrade/format.ts";
 
 const OFFER = {
   port: 1,
@@ -49,8 +48,8 @@ function world(
   for (const ID of ["node1", "node2"]) {
     const Description = {
       Hostname: ID,
-      Levels: levelsOf(FEATURES),
-      Volumes: { Level: DATA_LEVEL },
+      Levels: OWN_LEVELS,
+      Volumes: {},
     };
     tx.create("node", { ID, Spec: {}, Status: { State: "ready" }, Description } as Node);
   }

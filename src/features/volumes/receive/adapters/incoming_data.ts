@@ -36,9 +36,8 @@ export class DataFetcher {
   }
 
   /**
-   * Fetches one volume or folder from a backup, and returns the size of its files. This serves
-   * older leaders (below level 4), which put the data in place with a second call,
-   * `ReceivedData.adopt`.
+   * Fetches one volume or folder from a backup, and returns the size of its files.
+   * `ReceivedData.adopt` then puts the data in place.
    * @throws FleetError not-found; unavailable without enough space
    */
   fill(name: string, source: Source, caller: AbortSignal): Promise<number> {

@@ -2,22 +2,15 @@
 import { callTable, textThat, UNLIMITED } from "@/src/model/calls/node_call.ts";
 import { bool, list, obj, oneOf, opt } from "@/src/model/json.ts";
 import { DataName, Time } from "../../jobs/data_calls.model.ts";
-import {
-  PartResult,
-  REPLACE_LEVEL,
-  REPLACE_STEPS,
-  ReplaceRequest,
-  RequestedPart,
-} from "./replacement.ts";
+import { PartResult, REPLACE_STEPS, ReplaceRequest, RequestedPart } from "./replacement.ts";
 import { access } from "./repository_access.ts";
 
 /** A snapshot's id or a time. It is checked, because it goes into a path or to restic. */
 const version = textThat((text) => /^\w[\w:.-]*$/.test(text), "is neither a snapshot nor a time");
 
-export const REPLACE_CALLS = callTable("volumes", {
+export const REPLACE_CALLS = callTable({
   /** Takes one step in the replacement of data, as for a restore, a move or a failover. */
   "data-replace": {
-    level: REPLACE_LEVEL,
     timeoutMs: UNLIMITED,
     args: obj({
       step: oneOf(REPLACE_STEPS),
@@ -42,7 +35,6 @@ export const REPLACE_CALLS = callTable("volumes", {
    * has changed none of the present data yet.
    */
   "data-untouched": {
-    level: REPLACE_LEVEL,
     timeoutMs: 15 * 60_000,
     args: obj({ at: Time, names: list(DataName) }),
     answer: bool,

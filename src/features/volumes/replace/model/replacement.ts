@@ -2,9 +2,6 @@
 import { bool, type Infer, labels, list, obj, oneOf, opt, str, uint } from "@/src/model/json.ts";
 import { UncheckedAccess } from "./repository_access.ts";
 
-/** The level of a node that answers the call `data-replace`. */
-export const REPLACE_LEVEL = 4;
-
 /**
  * Every step can be repeated, and catches up on the steps before it.
  * - `plan` changes nothing. It says what the disks have room for.

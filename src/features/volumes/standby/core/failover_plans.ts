@@ -25,7 +25,7 @@ import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { isReady } from "@/src/core/data/location/reach.ts";
 import type { Managers } from "@/src/model/cluster/tolerance.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
-import { keepsAway, recordOfProject } from "@/src/model/stacks/project_home.ts";
+import { recordOfProject } from "@/src/model/stacks/project_home.ts";
 import { slotName } from "@/src/model/tasks/task.ts";
 import type { View } from "@/src/model/view.ts";
 import type { AppFailoverPlan, FailoverPlans, LeaderState } from "../failover_plan.model.ts";
@@ -126,7 +126,7 @@ function planFromCopies(
     warnings.add(`the copies of ${App} are of different moments, so they may not fit together`);
   }
   for (const warning of outsideWarnings(view, App, Copies[0]!.To)) warnings.add(warning);
-  const hasHome = keepsAway(view) && recordOfProject(view, App) !== undefined;
+  const hasHome = recordOfProject(view, App) !== undefined;
   return {
     App,
     Kind: "from-copies",

@@ -1,5 +1,4 @@
 import assert from "node:assert/strict";
-import { levelsUpTo } from "@/tests/support/levels.ts";
 import { ManualClock } from "@/tests/support/manual_clock.ts";
 import { node, storeWith } from "@/tests/support/problem_state.ts";
 import { Faults } from "@/src/base/faults.ts";
@@ -8,7 +7,8 @@ import { silentLogger } from "@/src/base/log.ts";
 import { SeededRandom } from "@/src/base/random.ts";
 import { Failovers } from "./failovers.ts";
 import { VolumeWork } from "../../jobs/volume_work.leader.ts";
-import { FORMAT } from "@/src/model/upgrade/format.ts";
+import { FORMAT, OWN_LEVELS } from "@/src/model/upgrade/format.ts";
+import { levelsFor } from "@/src/model/upgrade/levels.ts";
 
 Deno.test("a copy that cannot be put in place is a fault, unless its node is down", async () => {
   const faultsIf = async (state: string) => {
@@ -16,7 +16,7 @@ Deno.test("a copy that cannot be put in place is a fault, unless its node is dow
     const logger = { ...silentLogger, faults: new Faults(clock) };
     const volume = [{ ID: "db", Places: [{ NodeID: "1", Adopting: true }] }];
     const store = storeWith({
-      node: [node("1", state, { Description: { Levels: levelsUpTo(FORMAT) } })],
+      node: [node("1", state, { Description: { Levels: OWN_LEVELS } })],
       volume,
     });
     const fail = () => Promise.reject(new Error("read-only disk"));
@@ -32,7 +32,7 @@ Deno.test("a copy that cannot be put in place is a fault, unless its node is dow
 Deno.test("a failover to a node of another version waits for its upgrade", async () => {
   const clock = new ManualClock();
   const volume = [{ ID: "db", Places: [{ NodeID: "1", Adopting: true }] }];
-  const old = node("1", "ready", { Description: { Levels: levelsUpTo(FORMAT - 1) } });
+  const old = node("1", "ready", { Description: { Levels: levelsFor(FORMAT - 1) } });
   const store = storeWith({ node: [old], volume });
   const steps: string[] = [];
   const ask = (_: string, path: string) => {

@@ -3,16 +3,17 @@ import { ManualClock } from "@/tests/support/manual_clock.ts";
 import { node, storeWith } from "@/tests/support/problem_state.ts";
 import { resultLines } from "@/src/base/http/result_lines.ts";
 import { silentLogger } from "@/src/base/log.ts";
-import { levelsUpTo } from "@/tests/support/levels.ts";
 import { VolumeWork } from "../../jobs/volume_work.leader.ts";
 import { Lapses } from "./lease_lapses.ts";
+import { FORMAT } from "@/src/model/upgrade/format.ts";
+import { levelsFor } from "@/src/model/upgrade/levels.ts";
 
 Deno.test("a lease lapses from the moment when its node goes down, not from the next poll", async () => {
   const clock = new ManualClock();
   const TakeOverMs = 45_000;
   const Witnesses = ["2", "3"].map((NodeID) => ({ NodeID, Addr: "" }));
   const Lease = { ID: "lease", Confirmed: true, Data: [{ Name: "db", TakeOverMs }], Witnesses };
-  const Description = { Levels: levelsUpTo(7) };
+  const Description = { Levels: levelsFor(FORMAT - 1) };
   const store = storeWith({
     node: [
       node("1", "down", { Lease }),

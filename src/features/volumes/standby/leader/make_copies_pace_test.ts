@@ -1,6 +1,5 @@
 /** The leader's loop keeps the shares of freeze and work, and the promise, in virtual time. */
 import assert from "node:assert/strict";
-import { levelsUpTo } from "@/tests/support/levels.ts";
 import { ManualClock } from "@/tests/support/manual_clock.ts";
 import { sleep } from "@/src/base/clock.ts";
 import { stepClock } from "@/src/core/control/clock_steps.ts";
@@ -18,7 +17,7 @@ import { recordCopy } from "../core/copy_records.ts";
 import type { DueCopy } from "../core/due_copies.ts";
 import { VolumeCopies } from "./make_copies.ts";
 import type { SentCopy } from "./send_copy.ts";
-import { FORMAT } from "@/src/model/upgrade/format.ts";
+import { OWN_LEVELS } from "@/src/model/upgrade/format.ts";
 
 /** The seconds of a copy: before its freeze, of the freeze, and after it. `work` is part of them. */
 interface Seconds {
@@ -62,7 +61,7 @@ class World {
     this.histories = loads.map(() => new History());
     this.#write((tx) => {
       for (const ID of ["node1", "node2", "node3"]) {
-        const Description = { Hostname: ID, Levels: levelsUpTo(FORMAT), Volumes: {} };
+        const Description = { Hostname: ID, Levels: OWN_LEVELS, Volumes: {} };
         const Status = { State: "ready" };
         tx.create("node", { ID, Role: "manager", Spec: {}, Status, Description } as Node);
       }

@@ -5,17 +5,17 @@ import { resultLines } from "@/src/base/http/result_lines.ts";
 import { silentLogger } from "@/src/base/log.ts";
 import { MemoryStore } from "@/src/core/store/memory_store.ts";
 import { Transaction } from "@/src/core/store/transaction.ts";
-import { levelsOf } from "@/src/model/levels.ts";
 import type { Node } from "@/src/model/nodes/node.ts";
 import { VolumeCopies } from "./make_copies.ts";
 import { VolumeWork } from "../../jobs/volume_work.leader.ts";
 import { FEATURES } from "@/src/wiring/features.ts";
+import { OWN_LEVELS } from "@/src/model/upgrade/format.ts";
 
 function storeWithPlan(): MemoryStore {
   const store = new MemoryStore(FEATURES);
   const tx = new Transaction(store, 0);
   for (const ID of ["node1", "node2"]) {
-    const Description = { Hostname: ID, Levels: levelsOf(FEATURES), Volumes: {} };
+    const Description = { Hostname: ID, Levels: OWN_LEVELS, Volumes: {} };
     tx.create("node", { ID, Spec: {}, Status: { State: "ready" }, Description } as Node);
   }
   const CopyPlan = { Count: 2, EveryMs: 300_000, TakeOverMs: 0 };
@@ -66,7 +66,7 @@ Deno.test("a node learns whether its copy of another replica's data can be repla
           ID,
           Spec: {},
           Status: { State },
-          Description: { Hostname: ID, Levels: levelsOf(FEATURES) },
+          Description: { Hostname: ID, Levels: OWN_LEVELS },
         } as Node,
       );
     }

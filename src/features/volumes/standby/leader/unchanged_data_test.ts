@@ -1,5 +1,4 @@
 import assert from "node:assert/strict";
-import { levelsUpTo } from "@/tests/support/levels.ts";
 import { ManualClock } from "@/tests/support/manual_clock.ts";
 import { resultLines } from "@/src/base/http/result_lines.ts";
 import { stepClock } from "@/src/core/control/clock_steps.ts";
@@ -11,7 +10,7 @@ import { FEATURES } from "@/src/wiring/features.ts";
 import type { CopyStates } from "../../jobs/data_calls.model.ts";
 import { correctCopies, recordCopy } from "../core/copy_records.ts";
 import { ChangedDataSender } from "./unchanged_data.ts";
-import { FORMAT } from "@/src/model/upgrade/format.ts";
+import { OWN_LEVELS } from "@/src/model/upgrade/format.ts";
 
 /** The data `db` on n1 never changes, and n2 has its copy. */
 class IdleData {
@@ -26,7 +25,7 @@ class IdleData {
   constructor() {
     this.#write((tx) => {
       for (const ID of ["n1", "n2"]) {
-        const Description = { Hostname: ID, Levels: levelsUpTo(FORMAT) };
+        const Description = { Hostname: ID, Levels: OWN_LEVELS };
         tx.create("node", { ID, Spec: {}, Status: { State: "ready" }, Description } as Node);
       }
       tx.create("cluster", { ID: "cluster", Spec: {} } as Cluster);

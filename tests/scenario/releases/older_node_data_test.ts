@@ -1,8 +1,8 @@
 /** Jobs on the data of an older node are refused before they begin. `gate_test.ts` has the rest. */
 import assert from "node:assert/strict";
-import { levelsUpTo } from "../../support/levels.ts";
 import { stackDataWorld } from "../volumes/stack_data_world.ts";
 import { FORMAT } from "@/src/model/upgrade/format.ts";
+import { levelsFor } from "@/src/model/upgrade/levels.ts";
 
 const SHOP = "/fleet/stacks/shop";
 /** The stack has data on h3. */
@@ -17,7 +17,7 @@ type World = Awaited<ReturnType<typeof stackDataWorld>>;
 const install = (world: World, nodeId: string, level: number) =>
   world.change(
     nodeId,
-    ({ Description }) => ({ Description: { ...Description, Levels: levelsUpTo(level) } }),
+    ({ Description }) => ({ Description: { ...Description, Levels: levelsFor(level) } }),
   );
 
 for (const [path, body] of WORK) {
