@@ -341,6 +341,14 @@ Deno.test("a guessed command names the right one", async () => {
   }
 });
 
+Deno.test("the second names of Docker's client work", async () => {
+  const groups = ["config", "context", "image", "network", "node", "secret", "service", "volume"];
+  const lines = [...groups, "stack"].flatMap((group) => [`${group} list`, `${group} remove`]);
+  for (const line of [...lines, "stack up", "stack down"]) {
+    assert.equal((await runFleet([...line.split(" "), "--help"])).code, 0, line);
+  }
+});
+
 Deno.test("the help leaves out second names", async () => {
   for (const args of [[], ["service"], ["service", "ls"], ["policy", "set"]]) {
     const { out } = await runFleet([...args, "--help"]);

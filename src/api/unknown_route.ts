@@ -4,6 +4,6 @@ import { FleetError } from "../base/errors.ts";
 export function unknownRoute(method: string, path: string): FleetError {
   return new FleetError(
     "not-found",
-    `this agent has no route ${method} ${path}: use a command line of the agent's version, which fleet info shows`,
+    `this agent has no route ${method} ${path}: use a command line of the agent's version, such as the one on its machine`,
   );
 }

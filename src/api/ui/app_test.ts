@@ -4,6 +4,7 @@ import { SeededRandom } from "../../base/random.ts";
 import { fakePasswords, noSignOn } from "@/tests/support/fake_access.ts";
 import { FakeCluster } from "@/tests/support/fake_cluster.ts";
 import { ManualClock } from "@/tests/support/manual_clock.ts";
+import { WHOLE_ANSWER_HEADER } from "../../model/whole_answer.ts";
 import { createUi } from "./app.ts";
 import { MAX_STREAMS } from "./event_stream.ts";
 import { LINK_LIFE_MS, SESSION_LIFE_MS, type UiRole, UiSessions } from "./sessions.ts";
@@ -25,6 +26,7 @@ function setUp(
   const cluster = new FakeCluster();
   cluster.fill({ nodes: 2, services: 1, tasks });
   const asked: string[] = [];
+  const whole: boolean[] = [];
   const ui = createUi({
     features: FEATURES,
     backend: cluster.backend(),
@@ -36,6 +38,7 @@ function setUp(
     api: (user) => (request) => {
       asked.push(`${user}: ${request.method} ${new URL(request.url).pathname}`);
       const headers = { "content-type": contentType() };
+      whole.push(request.headers.get(WHOLE_ANSWER_HEADER) === "true");
       return Promise.resolve(new Response('{"ok":true}', { headers }));
     },
     logins: logins(fakePasswords(), noSignOn),
@@ -55,7 +58,7 @@ function setUp(
     const headers = { cookie: cookie.split(";")[0]!, "x-fleet-csrf": csrf };
     return { cookie: headers.cookie, csrf, headers, setCookie: cookie };
   };
-  return { clock, sessions, cluster, asked, fetch, logIn, close: () => ui.close() };
+  return { clock, sessions, cluster, asked, whole, fetch, logIn, close: () => ui.close() };
 }
 
 Deno.test("a link works once and for five minutes, and its session lasts half a day", async () => {
@@ -278,6 +281,15 @@ Deno.test("a session can see and do what its role allows, but never read a secre
     }
   }
   assert.equal(asked.length, before, "a malformed request reaches no node");
+  close();
+});
+
+Deno.test("a program with a session gets the public answer, and only the page the whole one", async () => {
+  const { fetch, logIn, whole, close } = setUp();
+  const { headers } = await logIn("read-only");
+  await fetch("/api/fleet/status", { headers });
+  await fetch("/api/fleet/status", { headers: { ...headers, [WHOLE_ANSWER_HEADER]: "true" } });
+  assert.deepEqual(whole, [false, true]);
   close();
 });
 
