@@ -8,6 +8,7 @@ import type { EngineVolumes, LocalVolume } from "../../inventory/adapters/engine
 import { below, bytePath, textPath } from "../../disks/adapters/byte_paths.ts";
 import { FileCalls } from "../../disks/adapters/file_calls.ts";
 import { writableLinks } from "../../freeze/adapters/writable_files.ts";
+import { withOwnPaths } from "./own_paths.ts";
 import { realPath } from "../../disks/adapters/path_facts.ts";
 import { isWorkName } from "../../disks/adapters/work_folder_names.ts";
 
@@ -35,8 +36,8 @@ export async function hostWrites(
   const writes: HostWrite[] = [];
   let containers: readonly { readonly Id: string }[] | undefined;
   using calls = new FileCalls();
-  // Each `link`, such as `/proc/PID/fd/3`, leads to a file that the process sees at `path`.
-  for (const { link, path } of await writableLinks(signal)) {
+  // Each `link`, such as `/proc/PID/fd/3`, leads to a file that fleet may find at `path`.
+  for (const { link, path } of await withOwnPaths(await writableLinks(signal))) {
     for (const { name, root } of roots) {
       const inner = below(root, path);
       if (inner === undefined) continue;
