@@ -52,6 +52,21 @@ Deno.test("a rollback over a version with a named volume returns to the image's 
   assert.equal(world.mount("db", PG)?.Source, volume);
 });
 
+Deno.test("a rollback from a folder to a volume says where the newer data stays", async () => {
+  await using made = await withDatabase();
+  const { world } = made;
+  world.write(db(`volumes: ["./rows:${PG}"]`));
+  await world.fleet("up");
+  assert.match(await world.fleet("stack rollback -y shop"), /had there stays in .*shop\/rows/);
+});
+
+Deno.test("the removal of a renamed service names the anonymous volume that stays", async () => {
+  await using made = await withDatabase();
+  const { world, volume } = made;
+  world.write({ "compose.yaml": db()["compose.yaml"].replace("db:", "store:") });
+  assert.ok((await world.fleet("up --remove-orphans")).includes(`stays in volume ${volume}`));
+});
+
 Deno.test("a service that was removed from the file gets its volume back", async () => {
   await using made = await withDatabase();
   const { world, volume } = made;

@@ -61,7 +61,7 @@ export function warningsOf(
     }),
     ...undoes,
     ...rehearsed.proxyWarnings,
-    ...plan.services.flatMap(dataChanges),
+    ...dataChanges(appliedPlan(plan, request), context.input.rollbackTo !== undefined),
     ...rename?.kind === "warning" ? [rename.sentence] : [],
     ...givenUp.map((loss) => `${loss.Problem}: its services ${startWithout([loss])}`),
     ...rehearsal.warnings.filter((warning) => !deadPorts.includes(warning)),

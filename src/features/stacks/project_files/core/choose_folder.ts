@@ -6,7 +6,9 @@
 import { FleetError } from "@/src/base/errors.ts";
 import { type Bind, canRun } from "@/src/core/stack/project_files/project_paths.ts";
 import { STACKS_FOLDER } from "@/src/model/containers/bind_settings.ts";
+import { overlaps } from "@/src/model/data/task_data.ts";
 import { nodeName } from "@/src/model/nodes/node.ts";
+import { stackService } from "@/src/model/stacks/compose_labels.ts";
 import {
   currentMount,
   isGlobal,
@@ -59,7 +61,7 @@ const isWritten = (group: readonly Bind[]): boolean => group.some(({ use }) => !
 
 /**
  * Whether the stack keeps `folder`, which it has used so far. It changes folders only if it is now
- * deployed from another folder of the same node.
+ * deployed from another folder of the node that has the data.
  */
 function staysWithKnownFolder(
   group: readonly Bind[],
@@ -72,9 +74,18 @@ function staysWithKnownFolder(
   // The stack keeps its data when it is deployed from another machine, or from no folder.
   if (!projectNode) return true;
   if (known.Node !== undefined && known.Node !== nodeName(projectNode)) return true;
+  if (isUsedElsewhere(folder, nodeName(projectNode), around)) return true;
   if (folder === source || isInStackFolder(folder, around)) return true;
   // Read-only files are not exchanged for a folder that is missing or empty.
   return !isWritten(group) && state !== "filled";
+}
+
+/** Whether the stack has last used the folder on another node, as after a move or a failover. */
+function isUsedElsewhere(folder: string, node: string, { stack, used }: Surroundings): boolean {
+  const isOwn = (slot: string): boolean => slot.startsWith(stackService(stack, ""));
+  return used.some(({ Name, Node, UsedBy = [] }) =>
+    Node !== node && overlaps(Name, folder) && UsedBy.some(isOwn)
+  );
 }
 
 /**
@@ -96,7 +107,7 @@ function checkMayChangeFolder(
   if (!mountsKnownFolder) return;
   throw new FleetError(
     "conflict",
-    `service ${bind.service} keeps its data in ${folder}, but ${relative} is ${source} here: deploy from the other folder, give this copy a name of its own with -p, or run "fleet down" first to change folders`,
+    `service ${bind.service} keeps its data in ${folder}, but ${relative} is ${source} here: deploy from the other folder, give this copy a name of its own with -p, or run "fleet down" and move the data here`,
   );
 }
 

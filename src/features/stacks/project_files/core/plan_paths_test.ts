@@ -90,6 +90,22 @@ Deno.test("a stack keeps its data when another machine deploys it, also after it
   assert.equal(await after(MISSING, { used: used(OWN), ...ON_NODE }), `${OWN} created`);
 });
 
+Deno.test("an app that has moved keeps its data when its project's folder is renamed", async () => {
+  const [Source, Node] = ["/srv/shop/d", "h1"];
+  const { running } = await plan([`${Source}:/d`], BIG, ON_NODE);
+  const folders = [{ Service: "shop_s0", Target: "/d", Source, Path: "./d", Node }];
+  // The project has no data after a move, and old data after a failover.
+  for (const found of [MISSING, BIG]) {
+    for (const Name of [Source, "/srv/shop"]) {
+      const used = [{ Name, Node: "h2", UsedBy: ["shop_s0.1"] }];
+      const around = { ...ON_NODE, folders, used, gone: [Source] };
+      for (const more of [around, { ...around, running }]) {
+        assert.match((await plan(["./d:/d"], found, more)).text, /^\/srv\/shop\/d /);
+      }
+    }
+  }
+});
+
 Deno.test("the options of mounts reach the spec, and survive an export", async () => {
   const { file } = await load(web(`    use_api_socket: true
     volumes:
