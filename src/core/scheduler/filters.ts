@@ -25,7 +25,7 @@ import {
   resourceFilters,
   swapsWith,
 } from "./capacity_filters.ts";
-import { hasStandby, isProjectReachable, unstoredFilesFilter } from "./project_files.ts";
+import { canFailOver, hasFailedOver, unstoredFilesFilter } from "./project_files.ts";
 import { networkFilters, overlay, webPorts } from "./network_filters.ts";
 import {
   engineFilter,
@@ -45,9 +45,9 @@ import { FORMAT, storedFormat } from "../../model/upgrade/format.ts";
  */
 export function filtersFor(view: View, task: Task, nowMs: number): Filter[] {
   const filters = [ready, ...filtersOfNeeds(view, task, nowMs)];
-  // Plans do not get this filter for an app with a standby, because they ask about a loss.
+  // Plans do not get this filter for an app that can fail over, because they ask about a loss.
   const files = unstoredFilesFilter(view, task);
-  if (files && hasStandby(view, task) && isProjectReachable(view, task)) filters.push(files);
+  if (files && canFailOver(view, task) && !hasFailedOver(view, task)) filters.push(files);
   const machine = machineOf(view, task);
   // A device, a network or a platform that only another node has comes first.
   const suits = (one: Filter) =>
@@ -72,7 +72,7 @@ export function filtersOfNeeds(view: View, task: Task, nowMs: number): Filter[] 
   filters.push(...equipmentNeeds(view, task).map(equipmentFilter));
   for (const path of bindSources(task)) filters.push(pathFilter(view, task, path, nowMs));
   const files = unstoredFilesFilter(view, task);
-  if (files && !hasStandby(view, task)) filters.push(files);
+  if (files && !canFailOver(view, task)) filters.push(files);
   filters.push(...networkFilters(view, task));
   // A task that names its platform can also run through an emulator.
   if (placement?.Platforms?.length && !settingsOf(task.Spec.ContainerSpec).platform) {

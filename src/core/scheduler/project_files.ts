@@ -3,9 +3,9 @@ import { shellWord } from "../../base/shell_words.ts";
 import { dataNames } from "../../model/data/task_data.ts";
 import { type Node, nodeName } from "../../model/nodes/node.ts";
 import { lastTaskAtProject, unstoredFiles } from "../../model/project_files/leaving_files.ts";
-import { standbyOf } from "../../model/stacks/standby.ts";
 import type { Task } from "../../model/tasks/task.ts";
 import type { View } from "../../model/view.ts";
+import { type CopiedSet, copiedSets, setsOfApp } from "../data/failover/copied_sets.ts";
 import { STACK_LABEL } from "../data/location/task_data.ts";
 import type { Filter } from "./filter.ts";
 
@@ -40,10 +40,17 @@ export function unstoredFilesFilter(view: View, task: Task): Filter | undefined 
 const activateCommand = (node: Node): string =>
   `fleet node update --availability active ${shellWord(nodeName(node))}`;
 
-/** The owner of an app with a standby wants it to run after a loss, even on older files. */
-export const hasStandby = (view: View, { ServiceAnnotations }: Task): boolean =>
-  standbyOf(view, ServiceAnnotations?.Labels?.[STACK_LABEL]) !== undefined;
+/** The copied data of the task's app, if the app has a standby. */
+function standbyData(view: View, { ServiceAnnotations }: Task): CopiedSet[] {
+  return setsOfApp(copiedSets(view), ServiceAnnotations?.Labels?.[STACK_LABEL] ?? "");
+}
 
-/** Whether the node with the task's project could still run it, or could hand over its files. */
-export const isProjectReachable = (view: View, { Originals }: Task): boolean =>
-  (view.get("node", Originals?.NodeID ?? "")?.Status.State ?? "down") !== "down";
+/** Whether a person can fail the task's app over, and so accept older files. */
+export const canFailOver = (view: View, task: Task): boolean => standbyData(view, task).length > 0;
+
+/** Whether the project's node is lost, and the app's data has left it. */
+export function hasFailedOver(view: View, task: Task): boolean {
+  const nodeId = task.Originals?.NodeID ?? "";
+  const isLost = (view.get("node", nodeId)?.Status.State ?? "down") === "down";
+  return isLost && standbyData(view, task).every(({ from }) => from !== nodeId);
+}

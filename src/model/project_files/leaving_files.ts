@@ -44,6 +44,21 @@ export function unstoredFiles({ StoredEdits, Originals, Spec }: Service): Stored
   );
 }
 
+/** Says which older file one of the tasks gets if it leaves the node; undefined if none does. */
+export function olderFileText(
+  view: View,
+  tasks: readonly Task[],
+  nodeId: string | undefined,
+): string | undefined {
+  for (const { ServiceID = "" } of tasks) {
+    const service = view.get("service", ServiceID);
+    const [file] = service ? unstoredFiles(service) : [];
+    if (!service || !file || lastTaskAtProject(view, service)?.NodeID !== nodeId) continue;
+    return `${service.Spec.Name} would get an older ${file.Source}, because it ${file.Obstacle}`;
+  }
+  return undefined;
+}
+
 export const UNSTORED_WAY_OUT =
   "make it smaller, or mount it without :ro and run fleet up: it is then copied as data";
 

@@ -49,8 +49,9 @@ export type StandbyFailover =
  * - `few-nodes`: fewer than three nodes are ready.
  * - `no-quorum`: without the app's node, too few managers are left.
  * - `in-doubt`: the app's node is lost, and the app may still run there or have stopped on purpose.
+ * - `older-files`: a mount of the project has outgrown what the cluster stores.
  */
-export type WhyByCommand = "chosen" | "few-nodes" | "no-quorum" | "in-doubt";
+export type WhyByCommand = "chosen" | "few-nodes" | "no-quorum" | "in-doubt" | "older-files";
 
 export type StandbyObstacle =
   | { readonly Kind: "no-second-machine" }

@@ -100,6 +100,7 @@ const BY_COMMAND: Record<WhyByCommand, string> = {
   "few-nodes": "Fewer than three machines cannot tell a dead one from a broken cable",
   "no-quorum": "Without its machine, too few managers are left to decide",
   "in-doubt": "Its machine is lost, but may still run it or have newer data",
+  "older-files": "It would get older files of its project (see fleet doctor)",
 };
 
 /** `45 s`, `10 min`. */

@@ -201,7 +201,7 @@ Deno.test("the last edit stays if the files vanish or outgrow the limit, which i
   Deno.removeSync(`${world.root}/shop/Caddyfile`);
   await check(world);
   assert.deepEqual(problems(world), [
-    "a failover would bring back an older /shop/html, because it has more than 4 MiB",
+    "it stays on h1: another machine would get an older /shop/html, because it has more than 4 MiB",
   ]);
   Deno.removeSync(`${world.root}/shop/html/film`);
   await check(world);
@@ -284,26 +284,18 @@ Deno.test("a task says why it waits if its project's node does not hand the file
   assert.match(place(world)!, /would get an older .*, because it could not be read on h1/);
 });
 
-Deno.test("after a loss, only an app with a standby starts on older files, and both say so", async () => {
-  const afterLoss = async (hasStandby: boolean) => {
+Deno.test("after a loss, no service starts on older files by itself", async () => {
+  for (const hasStandby of [false, true]) {
     await using world = await shop({ hasStandby });
     world.write(FILM);
     await check(world);
-    const { fits } = fitOfApp(world.store, "shop", world.store.get("node", "node2")!);
+    assert.ok(!fitOfApp(world.store, "shop", world.store.get("node", "node2")!).fits);
     leaveNode(world, DOWN);
-    return { fits, hasNode: place(world) === "node2", problems: problems(world) };
-  };
-  const older = "an older /shop/html, because it has more than 4 MiB";
-  assert.deepEqual(await afterLoss(false), {
-    fits: false,
-    hasNode: false,
-    problems: [`it stays on h1: another machine would get ${older}`],
-  });
-  assert.deepEqual(await afterLoss(true), {
-    fits: true,
-    hasNode: true,
-    problems: [`it runs on ${older} on h1`],
-  });
+    assert.notEqual(place(world), "node2");
+    assert.deepEqual(problems(world), [
+      "it stays on h1: another machine would get an older /shop/html, because it has more than 4 MiB",
+    ]);
+  }
 });
 
 Deno.test("a move is refused while a mount has outgrown the limits", async () => {

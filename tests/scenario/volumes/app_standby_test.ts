@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { copiedSets } from "@/src/core/data/failover/copied_sets.ts";
 import { standbyProblems } from "@/src/features/stacks/standby/core/standby_problems.ts";
 import { unwantedCopies } from "@/src/features/volumes/standby/core/unwanted_copies.ts";
+import { failoverPlan } from "@/src/features/volumes/standby/core/failover_plans.ts";
 import { timeText } from "@/src/model/meta.ts";
 import { Cluster, SHOP, STATELESS } from "./standby_cluster.ts";
 
@@ -59,6 +60,38 @@ Deno.test("the whole app fails over to its standby's node, and gets a new standb
   assert.deepEqual([cluster.state()["State"], cluster.state()["Node"]], ["ready", "n1"]);
   assert.equal(cluster.nodes(SHOP), "n3");
 });
+
+for (const key of ["web", "db"]) {
+  Deno.test(`only a person fails over while ${key} would get older files of its project`, async () => {
+    const cluster = await (await new Cluster().up(SHOP)).withStandby();
+    const file = { Source: "/work/html", Target: "/html", CopyID: "copy" };
+    cluster.write((tx) => {
+      tx.create("config", { ID: "copy", Spec: { Name: "copy", Data: "" } });
+      const service = tx.byName("service", `s_${key}`)!;
+      const template = service.Spec.TaskTemplate!;
+      const Configs = [{ ConfigID: "copy", ConfigName: "copy", File: { Name: "/html" } }];
+      const ContainerSpec = { ...template.ContainerSpec, Configs };
+      tx.update("service", {
+        ...service,
+        Spec: { ...service.Spec, TaskTemplate: { ...template, ContainerSpec } },
+        Originals: { NodeID: "n1", Files: [file] },
+        StoredEdits: { NodeID: "n1", Files: [{ ...file, IDs: [], Obstacle: "is too large" }] },
+      });
+    });
+    assert.deepEqual(cluster.state()["Failover"], { Kind: "by-command", Why: "older-files" });
+    await cluster.cutPower();
+    assert.match(cluster.nodes({ [key]: "" }), /would get an older \/work\/html/);
+    const plan = failoverPlan(cluster.store, "s", { nowMs: cluster.nowMs, silent: [] });
+    assert.match(JSON.stringify(plan), /Warnings.*would get an older \/work\/html, because it is/);
+
+    const { names } = copiedSets(cluster.store)[0]!;
+    cluster.perform("volume.take-over", { name: names[0]!, nodeId: "n2" });
+    for (const name of names) cluster.put("n2", name);
+    cluster.perform("volume.taken-over", { names: [...names], nodeId: "n2" });
+    await cluster.run();
+    assert.equal(cluster.nodes(SHOP), "n2");
+  });
+}
 
 Deno.test("an app without data starts where its images are, with a service that uses its machine", async () => {
   const cluster = await new Cluster().up(STATELESS);

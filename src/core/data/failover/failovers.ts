@@ -27,6 +27,7 @@ import { mayBeReplaced, reservationOf } from "../jobs/reservation.ts";
 import { tasksToTakeOver } from "../standby/app_tasks.ts";
 import { runObstacles } from "../standby/obstacles.ts";
 import type { Task } from "../../../model/tasks/task.ts";
+import { olderFileText } from "../../../model/project_files/leaving_files.ts";
 import { isPassedOver } from "../../../model/stacks/standby.ts";
 import { obstacleWords } from "../../../model/stacks/standby_words.ts";
 import { droppedFolders } from "../location/current_data.ts";
@@ -58,10 +59,18 @@ export function dueFailovers(
   return due;
 }
 
-/** A person must judge a copy that mixes moments, cannot run, or is older than a planned stop. */
+/**
+ * A person must judge a copy that mixes moments, cannot run, is older than a planned stop, or comes
+ * with older files of a project.
+ */
 function needsNoPerson(view: View, set: CopiedSet, copy: UsableCopy): boolean {
+  if (olderFileOfSet(view, set) !== undefined) return false;
   return copy.isOneMoment && copy.mayRun && !stopAfterCopy(view, set, copy.nodeId);
 }
+
+/** Says which file of a project a failover of the set would make older; undefined if none. */
+export const olderFileOfSet = (view: View, set: CopiedSet): string | undefined =>
+  olderFileText(view, tasksOfSet(view, set), set.from);
 
 /** The copies on one node that can replace a set's data. */
 export interface UsableCopy {

@@ -3,7 +3,7 @@ import { type Node, nodeName } from "../../../model/nodes/node.ts";
 import type { View } from "../../../model/view.ts";
 import type { CopiedSet } from "./copied_sets.ts";
 import { MIN_FAILOVER_MS, MIN_WITNESSES, witnessesToFailOver } from "./lease.ts";
-import { usableCopy } from "./failovers.ts";
+import { olderFileOfSet, usableCopy } from "./failovers.ts";
 import { hasEveryWrite, olderCopyText, stopAfterCopy } from "./last_copies.ts";
 import { placeOn } from "../location/places.ts";
 import { chooseWitnesses } from "./witnesses.ts";
@@ -19,7 +19,10 @@ export function whyNotAutomatic(view: View, set: CopiedSet, nowMs: number): stri
   const isLost = !node || node.Status.State === "down";
   const olderCopy = isLost && whyCopyIsTooOld(view, set);
   if (olderCopy) return olderCopy;
-  if (!node || !wantsAutomaticFailover(set) || hasLeft(node)) return undefined;
+  if (!wantsAutomaticFailover(set)) return undefined;
+  const olderFile = isLost && olderFileOfSet(view, set);
+  if (olderFile) return olderFile;
+  if (!node || hasLeft(node)) return undefined;
   if (node.Status.State === "down") return whyNotProvenStopped(view, set, node);
   return whyNoLease(view, node, nowMs);
 }

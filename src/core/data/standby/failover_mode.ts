@@ -7,7 +7,7 @@ import { type Node, nodeName } from "../../../model/nodes/node.ts";
 import type { StandbyFailover } from "../../../model/stacks/standby_state.ts";
 import type { View } from "../../../model/view.ts";
 import type { CopiedSet } from "../failover/copied_sets.ts";
-import { isHeldByUpdate } from "../failover/failovers.ts";
+import { isHeldByUpdate, olderFileOfSet } from "../failover/failovers.ts";
 import { MIN_FAILOVER_MS, MIN_WITNESSES } from "../failover/lease.ts";
 import { whyNotAutomatic } from "../failover/lease_notes.ts";
 import { chooseWitnesses } from "../failover/witnesses.ts";
@@ -26,6 +26,7 @@ export function failoverMode(view: View, load: AppLoad, nowMs: number): StandbyF
     return { Kind: "by-command", Why: "few-nodes" };
   }
   if (!keepsQuorumWithout(managers, appNodeId)) return { Kind: "by-command", Why: "no-quorum" };
+  if (data && olderFileOfSet(view, data)) return { Kind: "by-command", Why: "older-files" };
   const isLost = !appNode || appNode.Status.State === "down";
   if (data && isLost && isHeldUp(view, data, nowMs)) {
     return { Kind: "by-command", Why: "in-doubt" };

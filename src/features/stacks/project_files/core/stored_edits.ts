@@ -118,16 +118,8 @@ function unstoredTexts(
       WayOut: `bring it back to ${node}, or deploy the files that it should have with fleet up`,
     };
   }
-  if (hasStandby(view, service)) {
-    return {
-      Severity: "warning",
-      Title: "A standby lacks the edits of a project's files",
-      Sentence: `a failover would bring back an older ${file}`,
-      WayOut: UNSTORED_WAY_OUT,
-    };
-  }
   return {
-    Severity: "notice",
+    Severity: hasStandby(view, service) ? "warning" : "notice",
     Title: "A service cannot leave its project's files",
     Sentence: `it stays on ${node}: another machine would get an older ${file}`,
     WayOut: UNSTORED_WAY_OUT,

@@ -1,6 +1,6 @@
 /** Tells what the standby copy of some data is worth if its node dies now. */
 import { type CopiedSet, strangerOn } from "@/src/core/data/failover/copied_sets.ts";
-import { type UsableCopy, usableCopy } from "@/src/core/data/failover/failovers.ts";
+import { olderFileOfSet, type UsableCopy, usableCopy } from "@/src/core/data/failover/failovers.ts";
 import { hasEveryWrite, stopAfterCopy } from "@/src/core/data/failover/last_copies.ts";
 import { witnessesToFailOver } from "@/src/core/data/failover/lease.ts";
 import { leasedMs } from "@/src/core/data/failover/stopped_writers.ts";
@@ -60,7 +60,9 @@ function lossOf(view: View, set: CopiedSet, { at, nodeId }: UsableCopy, nowMs: n
 
 function failoverWaitMs(view: View, set: CopiedSet): number | "never" {
   const isFailoverOff = set.plan.TakeOverMs === 0;
-  if (isFailoverOff || !hasEnoughWitnesses(view, set.from)) return "never";
+  if (isFailoverOff || olderFileOfSet(view, set) || !hasEnoughWitnesses(view, set.from)) {
+    return "never";
+  }
   return leasedMs(view, set) ?? "never";
 }
 

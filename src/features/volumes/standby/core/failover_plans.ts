@@ -17,7 +17,7 @@ import {
   emptiedData,
   emptiedText,
 } from "@/src/core/data/failover/emptied_copies.ts";
-import { isHeldByUpdate } from "@/src/core/data/failover/failovers.ts";
+import { isHeldByUpdate, olderFileOfSet } from "@/src/core/data/failover/failovers.ts";
 import { mayStillRun } from "@/src/core/data/failover/lease_notes.ts";
 import { STACK_LABEL } from "@/src/core/data/location/task_data.ts";
 import { namesThatBlockFailover } from "@/src/core/data/waits/give_up.ts";
@@ -114,6 +114,8 @@ function planFromCopies(
   for (const { set, copy } of sets) {
     const cause = stopAfterCopy(view, set, copy.nodeId);
     if (cause) warnings.add(olderCopyText(cause, nameOfNode(view, set.from)));
+    const olderFile = olderFileOfSet(view, set);
+    if (olderFile) warnings.add(olderFile);
     for (const data of emptiedData(view, set)) {
       warnings.add(
         `${emptiedText(data)}, and ${App} would start without what was lost; ` +
