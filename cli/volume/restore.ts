@@ -30,6 +30,7 @@ interface Wish {
 interface Plan {
   readonly Restores: readonly PlannedRestore[];
   readonly Problems: readonly string[];
+  readonly Finished?: readonly string[];
   readonly Undo?: RestoreToUndo;
 }
 
@@ -73,17 +74,19 @@ export const verb = defineVerb({
       ...(snapshot === undefined ? {} : { Snapshot: snapshot }),
       ...(node === undefined ? {} : { Node: await nodeReference(client, node) }),
     };
-    const { Restores, Problems, Undo } = await planOf(context, [...new Set(args)], wish);
+    const plan = await planOf(context, [...new Set(args)], wish);
+    const { Restores, Problems, Finished = [], Undo } = plan;
     if (Undo) return await undoRestore(context, Undo, flags);
-    if (Restores.length + Problems.length === 0) {
+    if (Restores.length + Problems.length + Finished.length === 0) {
       throw new FleetError("not-found", "the repository has no backups of volumes");
     }
+    for (const line of Finished) warn(line);
     for (const restore of Restores) {
       warn(`${titleOf(restore)}: ${sourceOf(restore)}`);
       for (const warning of restore.Warnings) warn(`warning: ${warning}`);
     }
     for (const problem of Problems) warn(`error: ${problem}`);
-    if (Restores.length === 0) return 1;
+    if (Restores.length === 0) return Problems.length > 0 ? 1 : 0;
     const allowed = await withConsent(context, Restores, flags);
     if (flags.dryRun) return Problems.length > 0 ? 1 : 0;
     const names = [...new Set(Restores.flatMap(namesOf))];

@@ -13,7 +13,7 @@ import { ALL_STACKS } from "./records/model/stack_backup.ts";
 import { plainText } from "@/src/api/routes/query.ts";
 import { dataNameOf } from "@/src/features/volumes/inventory/handlers/data_name.ts";
 import { ensureReported } from "@/src/features/volumes/inventory/handlers/refresh_records.ts";
-import { chosenSnapshot, snapshotsOf } from "./repository/handlers/read_repository.ts";
+import { chosenSnapshot } from "./repository/handlers/read_repository.ts";
 import { changePassword, lockedOutText } from "./repository/handlers/repository_password.ts";
 import { setRepository } from "./repository/handlers/set_repository.ts";
 import { nodeIdOf } from "./restore/restore.routes.ts";
@@ -23,6 +23,7 @@ import {
   checkRepository,
   shownUrl,
 } from "@/src/features/volumes/replace/model/repository_access.ts";
+import { presentSnapshots } from "./restore/handlers/plan_query.ts";
 
 const PASSWORD_BYTES = 24;
 const newPassword = (): string =>
@@ -95,7 +96,7 @@ export const volumeBackupRoutes: readonly Route[] = [
       const name = query.volume
         ? await dataNameOf(backend, query.volume, c.req.raw.signal)
         : undefined;
-      const found = await snapshotsOf(backend, name, c.req.raw.signal);
+      const found = await presentSnapshots(backend, name, c.req.raw.signal);
       return c.json(found.filter(({ Volume }) => name === undefined || Volume === name));
     },
   }),
@@ -119,7 +120,7 @@ export const volumeBackupRoutes: readonly Route[] = [
       const { signal } = c.req.raw;
       const where = await nodeIdOf(backend, Node);
       const { value: from } = await backend.read((view) => preferredNode(view, name, where.nodeId));
-      const snapshots = await snapshotsOf(backend, name, signal);
+      const snapshots = await presentSnapshots(backend, name, signal);
       const found = chosenSnapshot(snapshots, name, idPrefix, from);
       const args = { name, kind: "check", snapshot: found.ID, ...where } as const;
       const { id } = await backend.call("volume.start-job", args, signal);

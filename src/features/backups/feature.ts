@@ -36,6 +36,7 @@ import { leadBackups } from "./leader/leader_backups.ts";
 import { FormerState } from "./records/model/former_state.ts";
 import { isFileOfFormerState } from "./restore/core/former_states.ts";
 import { migrations } from "./core/migrations.ts";
+import { withPresentFolders } from "./restore/core/moved_record.ts";
 
 export const backups: Feature<OwnBackups> = {
   name: "backups",
@@ -57,6 +58,7 @@ export const backups: Feature<OwnBackups> = {
   backupLookups: lookups,
   // Refuses a deployer who wants to replace data that is not their stack's own.
   checkOwnData,
+  withPresentFolders,
   routes: [
     ...volumeBackupRoutes,
     ...checkRoutes,

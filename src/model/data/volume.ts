@@ -150,6 +150,8 @@ export const VolumePlace = obj({
    * data that the slots once used.
    */
   Saved: opt(bool),
+  /** When this data came back from a backup. */
+  RestoredAt: opt(str),
   /**
    * The generation that this data had at its first backup. It tells which backups belong to the
    * same history.

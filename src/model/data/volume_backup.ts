@@ -116,6 +116,8 @@ export const VolumeJob = obj({
   Snapshot: opt(str),
   /** Set instead of `Snapshot` to restore the data that the node set aside at this time. */
   Aside: opt(str),
+  /** The folder's path in that snapshot or set-aside data, if it has moved since. */
+  SavedAs: opt(str),
   /** All volumes and folders that are saved or replaced at one moment, if there are several. */
   Names: opt(list(str)),
   /** The slots that use this volume's restored data afterwards. */

@@ -13,6 +13,14 @@ import { stateOf } from "@/src/features/backups/save/core/stack_state.ts";
 import { backupCover } from "@/src/features/backups/schedules/core/covered_data.ts";
 import type { FormerState } from "@/src/features/backups/records/model/former_state.ts";
 import { World } from "../stacks/world.ts";
+import type { Backend } from "@/src/api/backend.ts";
+import type { View } from "@/src/model/view.ts";
+import { answerConnection } from "@/src/base/http/answer.ts";
+import { resultLines } from "@/src/base/http/result_lines.ts";
+import { planOf } from "@/src/features/backups/restore/handlers/plan_query.ts";
+import { planAsideRestore } from "@/src/features/backups/restore/core/aside_plan.ts";
+import { sharesOfJob } from "@/src/features/updates/job/core/checkpoint_shares.ts";
+import { restoreServices } from "@/src/features/updates/undo/core/restore_services.ts";
 
 const MOUNTS = ["./files:/files", "$PWD/db:/db", "./conf:/conf:ro", "bound:/bound"];
 const PARTS = ["bound", "conf", "db", "files"];
@@ -87,6 +95,79 @@ Deno.test("an undo after a move uses today's folders, and names what it cannot p
   const { args, plan } = planUndo(shop.world.store, shop.former, { aside }, 0);
   const [bound, ...others] = shop.pathsIn("shop2");
   assert.deepEqual([plan.Problems, namesOf(args.parts), args.unrestored], [[], others, [bound]]);
+});
+
+Deno.test("the restore of a moved folder takes the app's snapshots of its old path", async () => {
+  await using shop = await savedShop();
+  await shop.move();
+  const { store } = shop.world;
+  const old = shop.pathsIn("shop").slice(2);
+  const [db, files] = shop.pathsIn("shop2").slice(2) as [string, string];
+  const snapshotsOf = (ID: string, Slots: string[], Time: string) =>
+    old.map((Volume, i) => ({ ID, Volume, With: [old[1 - i]!], Slots, Time }));
+  const snapshots = [
+    ...snapshotsOf("cccccccc", ["other_app.1"], "2027-01-02T00:00:00Z"),
+    ...snapshotsOf("aaaaaaaa", ["shop_app.1"], "2027-01-01T00:00:00Z"),
+  ];
+  const backend = {
+    read: (select: (view: View) => unknown) => Promise.resolve({ value: select(store) }),
+    exchange: () =>
+      Promise.resolve(answerConnection(resultLines(() => Promise.resolve(snapshots)))),
+  } as unknown as Backend;
+  const repository = { url: "/nas", password: "a long password", env: {} };
+  shop.world.change((tx) => perform({ ...rehearsal(store, 0), tx }, "repository.set", repository));
+  const query = { names: [files], snapshotPrefix: "" };
+  const { restores, problems } = await planOf(backend, query, new AbortController().signal);
+  assert.deepEqual(problems, []);
+  const { NodeID: nodeId, Parts: parts } = restores[0]!;
+
+  const context = rehearsal(store, 0);
+  perform(context, "volume.start-job", { name: files, kind: "restore", nodeId, parts });
+  const jobs = [db, files].map((name) => context.tx.get("volume", name)!.Job!);
+  assert.deepEqual(
+    jobs.map(({ Snapshot, SavedAs }) => [Snapshot, SavedAs]),
+    old.map((path) => ["aaaaaaaa", path]),
+  );
+});
+
+Deno.test("data that was set aside before a move comes back into today's folders", async () => {
+  await using shop = await savedShop();
+  await shop.move();
+  const names = shop.pathsIn("shop").slice(2);
+  const aside = { name: names[0]!, time: "2027-01-01T00:00:00.000Z", nodeId: "node1", names };
+  const { Parts } = planAsideRestore(shop.world.store, aside).restores[0]!;
+  const parts = Parts.map((part) => ({ ...part, NodeID: "node1" }));
+  const [{ request }] = restoreShares(shop.world.store, parts, { StartedAt: "" }) as [Share];
+  assert.deepEqual(
+    request.parts.map(({ name, savedAs }) => [name, savedAs]),
+    shop.pathsIn("shop2").slice(2).map((name, i) => [name, names[i]]),
+  );
+});
+
+Deno.test("a rollback with the data after a move uses today's folders", async () => {
+  await using shop = await savedShop();
+  const { world, former: { State, Parts } } = shop;
+  const Checkpoint = {
+    At: "2026-01-01T00:00:00.000Z",
+    Until: "2999-01-01T00:00:00.000Z",
+    Parts: Parts.filter(({ Name }) => /(db|files)$/.test(Name)),
+    Services: State.Services,
+    Data: State.Data,
+    Past: [],
+    StackVersion: 1,
+  };
+  await shop.move();
+  world.change((tx) => tx.create("update", { ID: "shop", Settings: {}, Checkpoint }));
+  const context = rehearsal(world.store, 0);
+  perform(context, "update.roll-back", { name: "shop" });
+  const job = context.tx.get("update", "shop")!.Job!;
+  const { parts } = sharesOfJob(job, 0)[0]!.request;
+  assert.deepEqual(parts.map(({ name }) => name).sort(), shop.pathsIn("shop2").slice(2));
+  assert.deepEqual(parts.map(({ savedAs }) => savedAs).sort(), shop.pathsIn("shop").slice(2));
+  restoreServices(context, "shop", job);
+  const after = stateOf(context.tx, "shop");
+  assert.deepEqual(after.Services[0]!.TaskTemplate!.ContainerSpec, world.container("app"));
+  assert.equal(after.Version!.Folder!.Path, `${world.root}/shop2`);
 });
 
 Deno.test("a recovery takes a folder's old path only while the new one has no backup", async () => {

@@ -228,6 +228,28 @@ Deno.test("after the loss of all machines, each replica gets its own data on its
   }
 });
 
+Deno.test("a restore of everything repeats no finished restore, also after a nightly backup", async () => {
+  const cluster = await Cluster.with(THREE, ["data"], replicas(2));
+  for (const nodeId of ["n1", "n2"]) cluster.backUp({ nodeId });
+  await cluster.rebuild({ a: "n1" });
+  await cluster.restore(cluster.plan({}));
+  cluster.nowMs += DAY_MS;
+  cluster.backUp({ nodeId: "a" });
+  cluster.join("b");
+  const rest = cluster.plan({});
+  assert.deepEqual(told(rest), ["db.2: data of n2 to b"]);
+  assert.match(rest.finished!.join(), /^volume data on n1 .* fleet volume restore --node n1 data/);
+  await cluster.restore(rest);
+  assert.deepEqual(told(cluster.plan({})), []);
+  assert.deepEqual(told(cluster.plan({ names: ["data"], nodeId: "a" })), ["db.1: data of na to a"]);
+
+  cluster.nowMs += 30 * DAY_MS;
+  cluster.backUp({ nodeId: "a" });
+  cluster.lose("b");
+  cluster.join("c");
+  assert.deepEqual(told(cluster.plan({})), ["db.1: data of na to a", "db.2: data of n2 to c"]);
+});
+
 Deno.test("another cluster gives each replica its own data before the service exists", async () => {
   const old = await Cluster.with(THREE, ["data"], replicas(3));
   for (const nodeId of THREE) old.backUp({ nodeId });

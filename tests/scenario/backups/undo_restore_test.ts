@@ -45,7 +45,7 @@ Deno.test("an undo brings back all data, the services, the secrets and the versi
   await world.backend.call("repository.remove", {});
   const { Lines, Warnings, Version } = await world.undo(true);
   assert.match(Lines.join("\n"), /shop_db on h3: put back[^]*gets app:2 instead of app:1/);
-  assert.match(Warnings.join(), /secret shop_word gets its value of then/);
+  assert.match(Warnings.join(), /secret shop_word gets its value of then$/);
   assert.equal(Version, 2);
 
   await world.undo();

@@ -449,14 +449,74 @@ Deno.test("a project that was deployed through a link keeps the folder that $PWD
   assert.match(await world.fleet("up", { variables }), /shop_app is unchanged/);
 });
 
-Deno.test("a backup names the files that it has only as one merged text", async () => {
-  await using world = await deployed(PROJECTS["a merged text"]![0]);
+async function lacks({ store }: World): Promise<string[]> {
   const ask = async () => resultLines(async () => "nowhere");
-  const run = { store: world.store, clock: realClock, ask, work: { options: {} } };
-  const lacks = await lacksOf(run as unknown as JobRun, {
-    ...{ stack: "shop", state: stateOf(world.store, "shop"), named: [] },
-    parts: [{ Name: "shop_data", NodeID: "node1", Slots: [] }],
-    images: [],
-  });
-  assert.deepEqual(lacks, [{ Kind: "merged", Name: `${world.root}/shop` }]);
+  const run = { store, clock: realClock, ask, readProject, work: { options: {} } };
+  const parts = [{ Name: "shop_data", NodeID: "node1", Slots: [] }];
+  const backup = { stack: "shop", state: stateOf(store, "shop"), named: [], parts, images: [] };
+  return (await lacksOf(run as unknown as JobRun, backup)).map(({ Kind }) => Kind);
+}
+
+async function checkUnshown(world: World, secret: RegExp): Promise<void> {
+  for (
+    const path of ["", "/versions", "/versions/1", "/versions/1/record", "/versions/1/project"]
+  ) {
+    assert.doesNotMatch(JSON.stringify(await world.ask("GET", STACK + path)), secret);
+  }
+}
+
+const MERGED = {
+  "compose.yaml": app('env_file: ../all.env, environment: ["B=$B"]', "include: [more/db.yaml]\n"),
+  "compose.override.yaml": app("extends: {file: base.yaml, service: app}"),
+  "base.yaml": app("user: '5'"),
+  "more/db.yaml": "services: {db: {image: postgres:17}} # remark\n",
+  ".env": "B=2 # mine\n",
+};
+
+Deno.test("the files behind a merged text come back as they were written", async () => {
+  await using world = await deployed({ ...MERGED, "../all.env": "A=1 # remark\n" });
+  assert.deepEqual(await lacks(world), []);
+  await checkUnshown(world, /remark/);
+  lose(world);
+  await restore(world);
+  for (const [name, then] of Object.entries(MERGED)) assert.equal(text(world, name), then);
+  assert.match(await world.fleet("up"), /shop_app is unchanged/);
+});
+
+asRoot.test("a lost file outside the project waits in the spare folder", async () => {
+  await using world = await deployed({ ...MERGED, "../all.env": "A=1\n" });
+  lose(world);
+  lose(world, "all.env");
+  assert.match(await restore(world), /copy them there/);
+  assert.equal(Deno.readTextFileSync(`${spare(world)}/all.env`), "A=1\n");
+});
+
+Deno.test("after an edit of a merged text, that text comes back, and a backup says so", async () => {
+  await using world = await deployed({ ...MERGED, "../all.env": "A=1\n" });
+  const edit = await world.editor();
+  await world.deploy({ ...edit, File: edit.File!.replaceAll("postgres:17", "postgres:18") });
+  assert.deepEqual(await lacks(world), ["merged"]);
+  lose(world);
+  await restore(world);
+  assert.match(await world.fleet("up"), /shop_app is unchanged/);
+});
+
+Deno.test("the env files and variables of an inactive profile come back, also after an edit", async () => {
+  const tool =
+    '{image: "tool:1", profiles: [x], env_file: tool.env, environment: ["T=$T", "U=$U"]}';
+  const files = {
+    "compose.yaml": app('environment: ["A=$A"]', `  tool: ${tool}\n`),
+    "tool.env": "# remark\nKEY=hush\n",
+    ".env": "A=1\nT=token\n",
+  };
+  await using world = new World();
+  world.write(files);
+  await world.fleet("up", { variables: { U: "of the shell" } });
+  assert.deepEqual(await lacks(world), []);
+  await checkUnshown(world, /hush|token/);
+  const edit = await world.editor();
+  await world.deploy({ ...edit, File: edit.File!.replace("postgres:17", "postgres:18") });
+  lose(world);
+  await restore(world);
+  for (const name of ["tool.env", ".env"] as const) assert.equal(text(world, name), files[name]);
 });

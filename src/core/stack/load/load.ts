@@ -36,6 +36,8 @@ export interface LoadedStack {
   /** The services that are left out because of their profiles. */
   readonly inactive?: readonly string[];
   readonly inactiveMounts?: InactiveMounts;
+  /** The services of all profiles, if some are inactive. */
+  readonly allServices?: StackFile["services"];
   /** For each service with a file that could not be read, that file's path. It must not start. */
   readonly unread: ReadonlyMap<string, string>;
   /** Notes for the user, such as the keys that have no effect. */
@@ -82,6 +84,7 @@ async function loadWith(context: LoadContext, texts: readonly ComposeText[]): Pr
     file: state.rules === "compose" ? withoutUnusedFiles(file) : file,
     inactive,
     ...(inactive.length > 0 && { inactiveMounts: inactiveMounts(merged, inactive) }),
+    ...(inactive.length > 0 && { allServices: merged.services }),
     unread: new Map([...state.unread].map(([name, { path }]) => [name, path])),
     remarks: state.remarks,
     variables: state.variables,

@@ -48,7 +48,7 @@ export const restoreRoutes: readonly Route[] = [
       const names = await resolveNames(backend, namesIn(query.volumes || "[]"), signal);
       const target = await nodeIdOf(backend, query.node || undefined);
       const request = { names, snapshotPrefix: query.snapshot ?? "", ...target };
-      const { restores, problems, undo } = await planOf(backend, request, signal);
+      const { restores, problems, undo, finished = [] } = await planOf(backend, request, signal);
       // The nodes check that they have room for the data.
       const checked = await withRoom(backend, restores, signal);
       return c.json({
@@ -58,6 +58,7 @@ export const restoreRoutes: readonly Route[] = [
           ...checked.flatMap(({ problems }) => problems),
         ],
         ...(undo && { Undo: undo }),
+        ...(finished.length > 0 && { Finished: finished }),
       });
     },
   }),
@@ -72,22 +73,28 @@ export const restoreRoutes: readonly Route[] = [
         : await resolveName(backend, c.req.param("name"), signal);
       const name = ASIDE.exec(given)?.[1] ?? given;
       const target = await nodeIdOf(backend, Node);
-      const start = (nodeId: string, parts: readonly RestorePart[]): Promise<string> =>
+      const start = (
+        name: string,
+        nodeId: string,
+        parts: readonly RestorePart[],
+      ): Promise<string> =>
         startJob(backend, { name, nodeId, parts, overwrite: Overwrite }, signal);
       if (Parts) {
         // The client starts one restore of a plan that it has fetched before.
         if (target.nodeId === undefined) throw new FleetError("invalid", "Parts: name a Node, too");
-        const started: Started = { ID: await start(target.nodeId, Parts) };
+        const started: Started = { ID: await start(name, target.nodeId, Parts) };
         return c.json(started, 201);
       }
       // Without `Parts`, the route makes a plan, and starts its first restore.
       const plan = await planOf(backend, { names: [given], snapshotPrefix, ...target }, signal);
       const [restore] = plan.restores;
       if (!restore) throw plan.problems[0];
-      const snapshotId = restore.Parts.find(({ Name }) => Name === name)?.Snapshot;
+      // The plan has today's path of a folder that has moved.
+      const part = restore.Parts.find(({ Name, SavedAs }) => Name === name || SavedAs === name);
+      const { Name = name, Snapshot: snapshotId } = part ?? {};
       // One snapshot of several volumes is listed once for each. Set-aside data has no snapshot.
-      const found = plan.snapshots.find(({ ID, Volume }) => ID === snapshotId && Volume === name);
-      const ID = await start(restore.NodeID, restore.Parts);
+      const found = plan.snapshots.find(({ ID, Volume }) => ID === snapshotId && Volume === Name);
+      const ID = await start(Name, restore.NodeID, restore.Parts);
       return c.json({ ID, ...(found ? { Snapshot: found } : {}), Restore: restore }, 201);
     },
   }),

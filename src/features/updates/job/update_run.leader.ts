@@ -86,7 +86,8 @@ export async function onCheckpoints(
 ): Promise<void> {
   const { Parts, At: at, Until: until } = run.job.Before;
   await onAllNodes(run, checkpointShares(run.job.Before, at), ({ nodeId }) => {
-    const names = Parts.filter(({ NodeID }) => NodeID === nodeId).map(({ Name }) => Name);
+    const names = Parts.filter(({ NodeID }) => NodeID === nodeId)
+      .map(({ Name, SavedAs }) => SavedAs ?? Name);
     const args = { step: action, request: { stack: run.stack, names, at, until } };
     return callWithin(
       run,

@@ -6,7 +6,6 @@ import type { ControlContext } from "@/src/core/control/context.ts";
 import { placeOn } from "@/src/core/data/location/places.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
 import type { StackJob, StackResult } from "../../records/model/stack_backup.ts";
-import { withRestoreResult } from "@/src/features/volumes/jobs/core/restore_results.ts";
 import { withBackupResult } from "../../records/core/backup_results.ts";
 import { volumeToFill } from "./new_job.ts";
 import { putStackBackups } from "../../records/core/stack_records.ts";
@@ -14,6 +13,7 @@ import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts"
 import { isProjectPart } from "../../records/model/project_parts.ts";
 import { awaitsProjectFile, endWaitForFile } from "./restored_files.ts";
 import { saveVolume } from "@/src/core/control/volume_places.ts";
+import { withRestoredData } from "./restored_data.ts";
 
 /** Records in the volume's own record that the job has saved or restored this part. */
 export function recordPart(
@@ -38,7 +38,7 @@ export function recordPart(
     tx.update("volume", withBackupResult(tx, volume, result));
     return;
   }
-  tx.update("volume", withRestoreResult(tx, volume, result, Slots));
+  tx.update("volume", withRestoredData(tx, volume, result, Slots));
   recallBackup(tx, Stack, Name, NodeID);
 }
 

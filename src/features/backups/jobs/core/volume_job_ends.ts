@@ -16,8 +16,8 @@ import { saveVolume } from "@/src/core/control/volume_places.ts";
 import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
 import { withBackupResult } from "../../records/core/backup_results.ts";
-import { withRestoreResult } from "@/src/features/volumes/jobs/core/restore_results.ts";
 import { awaitsProjectFile, endWaitForFile } from "./restored_files.ts";
+import { withRestoredData } from "./restored_data.ts";
 
 /** The maximum length of a stored message from a node, in characters. */
 const MAX_SENTENCE = 1_000;
@@ -109,7 +109,7 @@ function storeResult(tx: Transaction, volume: Volume, result: JobResult): void {
   } else {
     // A restore has succeeded, so the replicas for which it was made use this data from now on.
     const slots = reservationOf(volume)!.Slots!;
-    saveVolume(tx, withRestoreResult(tx, idle, result, slots));
+    saveVolume(tx, withRestoredData(tx, idle, result, slots));
   }
 }
 

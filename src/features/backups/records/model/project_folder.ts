@@ -69,7 +69,7 @@ function lackText({ Kind, Name }: Lack): string {
     merged: `the compose and env files of ${Name} (a restore writes one merged file)`,
     build: `the build sources of ${Name}`,
     image: `the image ${Name} (no registry has it, and no machine could save it)`,
-    profile: `any variables, env files and outside folders of ${Name} (its profile is off)`,
+    profile: `the variables and env files of ${Name} (its profile is off)`,
   };
   return texts[Kind];
 }

@@ -11,6 +11,8 @@ import { type BackupOrigin, haveSameOrigin } from "./backup_origin.ts";
 export interface Snapshot extends BackupCheck, BackupOrigin {
   readonly ID: string;
   readonly Volume: string;
+  /** The folder's path in the snapshot, if `Volume` is the path to which it has moved since. */
+  readonly SavedAs?: string;
   /** The name of the node that held the data, if the snapshot's tags have it. */
   readonly Node?: string;
   /** The other volumes and folders in the snapshot. */
@@ -54,6 +56,8 @@ export const RestorePart = obj({
   Name: str,
   /** Absent if the restore brings back set-aside data, and no backup. */
   Snapshot: opt(str),
+  /** The folder's path in its source, if it has moved since. */
+  SavedAs: opt(str),
   /** When the snapshot was taken, or the data was set aside. */
   Time: str,
   /** The slots that use the data afterwards. */

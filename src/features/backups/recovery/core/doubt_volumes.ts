@@ -13,7 +13,10 @@ import type { Transaction } from "@/src/core/store/transaction.ts";
 export function doubtVolumes(tx: Transaction): void {
   for (const volume of [...tx.all("volume")]) {
     // `Backup` is the place's last backup, and `Saved` says that the newest backup has this data.
-    const Places = volume.Places.map(({ Backup: _backup, Saved: _saved, ...place }) => place);
+    const Places = volume.Places.map((stored) => {
+      const { Backup: _backup, Saved: _saved, RestoredAt: _restoredAt, ...place } = stored;
+      return place;
+    });
     const unknownSource = volume.BackupPlan ? { BackupOf: "" } : {};
     tx.update("volume", { ...volume, Places, ...unknownSource });
   }

@@ -7,6 +7,7 @@ import { isLostOn } from "@/src/core/data/location/reach.ts";
 import { planRestores, type RestorePlan } from "./restore_plan.ts";
 import { SET_ASIDE_ID } from "../../records/model/snapshot.ts";
 import { otherVersionRefusal, restoreThatSetAside } from "./former_states.ts";
+import { folderMoves, presentName } from "./moved_snapshots.ts";
 
 /** Data that a node has set aside as `name@time`. */
 interface SetAside {
@@ -26,12 +27,17 @@ export function planAsideRestore(view: View, setAside: SetAside): RestorePlan {
 }
 
 function planDataAlone(view: View, setAside: SetAside): RestorePlan {
-  const { name, time, nodeId } = setAside;
-  const names = namesToBringBack(view, setAside);
+  const { time, nodeId } = setAside;
+  const moves = folderMoves(view);
+  const today = (name: string): string => presentName(view, name, moves);
+  const name = today(setAside.name);
+  const savedNames = new Map([...setAside.names, setAside.name].map((old) => [today(old), old]));
+  const names = namesToBringBack(view, { name, time, nodeId, names: [...savedNames.keys()] });
   // The data is described as one made-up snapshot, which has an entry for each name.
   const snapshots = names.map((Volume) => ({
     ID: SET_ASIDE_ID,
     Volume,
+    ...((savedNames.get(Volume) ?? Volume) !== Volume && { SavedAs: savedNames.get(Volume)! }),
     Time: time,
     With: names.filter((other) => other !== Volume),
   }));

@@ -15,6 +15,7 @@ import { projectItems } from "./project_items.ts";
 import { isWithin, outsideData } from "./project_plan.ts";
 import { isTrusted } from "./project_trust.ts";
 import type { Project } from "../../records/core/stored_project.ts";
+import type { Version } from "@/src/features/stacks/records/model/stack.ts";
 
 interface CheckoutRequest {
   readonly stack: string;
@@ -34,7 +35,7 @@ export function planCheckout(view: View, request: CheckoutRequest): Checkout {
   const { stack, state, file } = request;
   const version = state.Version!;
   // A stack from the dashboard has no folder, so any path can stand for one.
-  const Folder = version.Folder ?? { Path: `/${stack}`, Home: "/root" };
+  const Folder = portable(version.Folder) ?? { Path: `/${stack}`, Home: "/root" };
   const root = commonFolder(Folder);
   const folderName = root === Folder.Path ? request.folderName : undefined;
   const project: Project = { stack, state, version, Folder, file, folderName };
@@ -60,6 +61,14 @@ export function planCheckout(view: View, request: CheckoutRequest): Checkout {
     Command: command,
     ...(Own && { Own }),
   };
+}
+
+/** A merged text works on any machine, and the files behind it may need others outside the folder. */
+function portable(folder: Version["Folder"]): Version["Folder"] {
+  const origin = folder?.Origin;
+  if (!origin?.OnDisk?.IsMerged) return folder;
+  const { Unshown: _unshown, ...OnDisk } = origin.OnDisk;
+  return { ...folder!, Origin: { ...origin, OnDisk } };
 }
 
 const pathBelow = (root: string, path: string): string =>
@@ -97,14 +106,15 @@ function pathNotes({ state, Folder }: Project, written: readonly ProjectItem[]):
 const outsideNote = ({ path }: ProjectItem): string =>
   `${path} is outside the project, and is not written: fleet up needs it at that path`;
 
-function serviceNotes({ stack, file }: Project, inactive: readonly string[]): string[] {
+function serviceNotes({ stack, file, Folder }: Project, inactive: readonly string[]): string[] {
   const built = Object.keys(file.services).filter((key) => file.services[key]!.build);
+  const lacked = Folder.Origin?.OnDisk?.Unshown ? "mounted files" : "files and variables";
   return [
     ...built.map((key) =>
       `the cluster lacks the build sources of ${stackService(stack, key)}, which keeps its image`
     ),
     ...inactive.map((key) =>
-      `the cluster lacks the files and variables of ${stackService(stack, key)}: its profile is off`
+      `the cluster lacks the ${lacked} of ${stackService(stack, key)}: its profile is off`
     ),
   ];
 }

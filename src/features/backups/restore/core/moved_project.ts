@@ -74,7 +74,7 @@ export function laterPaths(view: View, stack: string, folder: string): string[] 
 }
 
 /** A client names the folder, so it counts only if that person may write to the hosts. */
-function projectMoves(then: Version | undefined, now: Version): PathMove[] {
+export function projectMoves(then: Version | undefined, now: Version): PathMove[] {
   if (!then?.Folder || !now.Folder?.Origin?.IsTrusted) return [];
   if (isOnNoNode(then) || isOnNoNode(now) || then.Folder.Path === now.Folder.Path) return [];
   return [{ From: then.Folder.Path, To: now.Folder.Path }];
@@ -91,7 +91,7 @@ function listedMoves(view: View, { Stack, State }: StackRecord): PathMove[] {
   });
 }
 
-const mountedNames = ({ TaskTemplate }: ServiceSpec): string[] =>
+export const mountedNames = ({ TaskTemplate }: ServiceSpec): string[] =>
   [...commonMounts(TaskTemplate), ...innerMounts(TaskTemplate)].map(({ name }) => name);
 
 function pathsOf({ State, Parts, LeftOut }: StackRecord): string[] {

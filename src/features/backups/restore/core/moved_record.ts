@@ -9,7 +9,7 @@ import type { Version } from "@/src/features/stacks/records/model/stack.ts";
 import { versionInUse } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import { isProjectPart } from "../../records/model/project_parts.ts";
 import type { PathMove, StackRecord, StackState } from "../../records/model/stack_backup.ts";
-import { movedPath } from "./moved_project.ts";
+import { movedPath, movesSince } from "./moved_project.ts";
 
 type Move = (path: string) => string;
 
@@ -42,6 +42,16 @@ export function movedRecord(
     ...(Blanks && { Blanks: Blanks.map((blank) => ({ ...blank, Name: move(blank.Name) })) }),
   };
 }
+
+declare module "@/src/core/control/feature.ts" {
+  interface ControlFeature {
+    /** For the rollback to a checkpoint, which must follow a move as a restore does. */
+    readonly withPresentFolders?: typeof withPresentFolders;
+  }
+}
+
+export const withPresentFolders = (view: View, record: StackRecord): StackRecord =>
+  movedRecord(view, record, movesSince(view, record));
 
 function movedState(state: StackState, move: Move): StackState {
   const originals = Object.entries(state.Originals ?? {}).map(([service, saved]) => {
@@ -125,5 +135,8 @@ function movedOrigin(then: Folder, now: Folder): Pick<Folder, "Origin"> {
   };
   if (!OnDisk) return { Origin };
   const Access = OnDisk.Access.map((access) => ({ ...access, Path: movedPath(move, access.Path) }));
-  return { Origin: { ...Origin, OnDisk: { ...OnDisk, Access } } };
+  // The saved `PWD` would lead a restored compose file to the old folder.
+  const Unshown = OnDisk.Unshown &&
+    { ...OnDisk.Unshown, Variables: OnDisk.Unshown.Variables.filter(({ Name }) => Name !== "PWD") };
+  return { Origin: { ...Origin, OnDisk: { ...OnDisk, Access, ...(Unshown && { Unshown }) } } };
 }

@@ -10,11 +10,13 @@ import { pathIn, type Project } from "../../records/core/stored_project.ts";
 import { packed, PRIVATE, PUBLIC } from "./packed_item.ts";
 import { mountItems } from "./project_mounts.ts";
 import { composeFileNames, textItems } from "./project_texts.ts";
+import type { ProjectEntry } from "@/src/model/stacks/stack_project.ts";
 
 /** The items in the order of writing, their former owners, and the command that deploys them. */
 export function projectItems(
-  project: Project,
+  stored: Project,
 ): { items: ProjectItem[]; access: PathAccess[]; command: string } {
+  const project = withUnshown(stored);
   const composeFiles = composeFileNames(project);
   const secrets = secretAndConfigSources(project);
   const { dotEnv, hasNewValues, command } = projectSettings(
@@ -26,6 +28,23 @@ export function projectItems(
   const items = [...mountItems(project), ...secrets.items, ...texts];
   return { items, access: accessOf(project, hasNewValues), command };
 }
+
+/** Adds the files and variables to the version that it does not show, or has only merged. */
+function withUnshown(project: Project): Project {
+  const unshown = project.Folder.Origin?.OnDisk?.Unshown;
+  if (!unshown) return project;
+  const { Variables, Files, ...composeFiles } = unshown;
+  const shown = project.version.Project;
+  const Project = {
+    Variables: lastOfEachName([...Variables, ...shown?.Variables ?? []]),
+    Files: lastOfEachName([...shown?.Files ?? [], ...Files]),
+  };
+  return { ...project, version: { ...project.version, ...composeFiles, Project } };
+}
+
+const lastOfEachName = (entries: readonly ProjectEntry[]): ProjectEntry[] => [
+  ...new Map(entries.map((entry) => [entry.Name, entry])).values(),
+];
 
 /**
  * The former owners and modes. Files with secret values become private: a shell or the dashboard

@@ -26,6 +26,7 @@ import { withoutOldPaths } from "./moved_project.ts";
 import { withoutBadBackups } from "./last_good.ts";
 import type { RestoreToUndo } from "../../records/model/former_state.ts";
 import { hasOtherVersion, upgradeRefusal } from "@/src/model/upgrade/gate.ts";
+import { finishedText, isRestoredAlready } from "./finished_restores.ts";
 
 export interface VolumeRestoreRequest {
   /** Without names, all data in the repository is restored. */
@@ -40,6 +41,8 @@ export interface RestorePlan {
   readonly restores: readonly PlannedRestore[];
   /** Why some of the requested data is not restored. */
   readonly problems: readonly FleetError[];
+  /** A sentence for each restore that a restore of everything does not repeat. */
+  readonly finished?: readonly string[];
   /** Set for data that a stack's restore has set aside. The undo of that restore brings all back. */
   readonly undo?: RestoreToUndo;
 }
@@ -72,6 +75,7 @@ export function planRestores(
   const mustAskIfUnsure = !restoresAll && !request.snapshot;
 
   const restores: PlannedRestore[] = [];
+  const finished: string[] = [];
   for (const group of groups) {
     // This is a node's id, or an error that says why no node can take the group.
     const nodeId = request.nodeId ?? chosenNodes!.get(group)!;
@@ -80,6 +84,8 @@ export function planRestores(
       problems.push(new FleetError("conflict", question));
     } else if (nodeId instanceof FleetError) {
       problems.push(nodeId);
+    } else if (restoresAll && isRestoredAlready(view, group, nodeId)) {
+      finished.push(finishedText(view, group, nodeId));
     } else if (hasOtherVersion(view.get("node", nodeId))) {
       problems.push(upgradeRefusal(view.get("node", nodeId)!, "restores"));
     } else {
@@ -91,7 +97,7 @@ export function planRestores(
       });
     }
   }
-  return { restores, problems };
+  return { restores, problems, ...(finished.length > 0 && { finished }) };
 }
 
 /**
@@ -134,6 +140,7 @@ function partOf({ dataset, snapshot }: Source): RestorePart {
   return {
     Name: dataset.name,
     ...(!isSetAside(snapshot) && { Snapshot: snapshot.ID }),
+    ...(snapshot.SavedAs && { SavedAs: snapshot.SavedAs }),
     Time: snapshot.Time,
     Slots: dataset.slots,
   };

@@ -9,6 +9,7 @@ import { foldersOfOtherApps } from "./inner_data.ts";
 /** A part comes from a snapshot, or from old data that its node has set aside at `Time`. */
 export interface RestoredPart extends Pick<JobPart, "Name" | "NodeID" | "Slots" | "RealPath"> {
   readonly Snapshot?: string | undefined;
+  readonly SavedAs?: string | undefined;
   readonly Time?: string | undefined;
 }
 
@@ -55,7 +56,7 @@ function sharesOf(view: View, parts: readonly RestoredPart[], job: RestoreJob): 
 
 function requestedPart(part: RestoredPart, { Moved = [] }: RestoreJob): RequestedPart {
   const { Name: name, RealPath: realPath } = part;
-  const savedAs = Moved.find(({ To }) => To === name)?.From ?? name;
+  const savedAs = part.SavedAs ?? Moved.find(({ To }) => To === name)?.From ?? name;
   return {
     name,
     // This tells the node what to fetch: a snapshot's id, or the time of set-aside data.

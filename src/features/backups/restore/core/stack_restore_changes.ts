@@ -71,6 +71,6 @@ export function fileWarnings(view: View, saved: StackState): string[] {
         keepsPresentValue(Name)
       }: if the data needs that one, run fleet down and fleet secret rm ${Name}, and then restore`;
     }
-    return `${Kind} ${Name} gets its value of then, and its present value is not kept`;
+    return `${Kind} ${Name} gets its value of then`;
   });
 }

@@ -36,12 +36,12 @@ export function startRestore(context: ControlContext, request: JobRequest, job: 
   const node = workingNode(tx, NodeID, needsRestic);
   const volumes = names.map((name) => volumeToFill(context, name));
   const followsStuckRestore = volumes.some((volume) => replacesStuckRestore(volume, Parts));
-  for (const [i, { Name: name, Snapshot, Time, Slots }] of Parts.entries()) {
+  for (const [i, { Name: name, Snapshot, SavedAs, Time, Slots }] of Parts.entries()) {
     const volume = volumes[i]!;
     const { Job: _job, ...idle } = volume;
     checkIdle(replacesStuckRestore(volume, Parts) ? idle : volume);
     checkNoFailover(tx, idle);
-    const refusal = isAside && otherVersionRefusal(tx, { name, time: Time });
+    const refusal = isAside && otherVersionRefusal(tx, { name: SavedAs ?? name, time: Time });
     if (refusal) throw refusal;
     // This throws if another replica needs the data that the restore would replace.
     checkNobodyElse(tx, { name, slots: Slots }, node);
@@ -51,6 +51,7 @@ export function startRestore(context: ControlContext, request: JobRequest, job: 
       Slots,
       ...namesField(names),
       ...(isAside ? { Aside: checkedTime(Time) } : { Snapshot: checkedSnapshot(Snapshot) }),
+      ...(SavedAs && { SavedAs }),
       ...(request.overwrite && { Overwrite: true }),
       // The data may be half replaced already, so its tasks stay stopped from the start.
       ...(followsStuckRestore ? { Phase: "stop", Replacing: true } : {}),
@@ -68,7 +69,7 @@ function checkedNames(parts: readonly RestorePart[], requestedName: string): str
       `a restore of ${requestedName} must name it, and nothing twice`,
     );
   }
-  for (const name of names) checkName(name);
+  for (const name of [...names, ...parts.flatMap(({ SavedAs }) => SavedAs ?? [])]) checkName(name);
   return names;
 }
 

@@ -8,6 +8,7 @@ import type { Snapshot } from "../../records/model/snapshot.ts";
 import type { Backend } from "@/src/api/backend.ts";
 import { chosenSnapshot, snapshotsOf } from "../../repository/handlers/read_repository.ts";
 import { ASIDE, asidePlan } from "./find_aside.ts";
+import { folderMoves, presentName, withPresentPaths } from "../core/moved_snapshots.ts";
 
 interface PlanQuery {
   /** Empty for all data in the repository. */
@@ -20,14 +21,18 @@ interface PlanQuery {
 /** Plans the restores. Also returns the snapshots from which the plan has chosen. */
 export async function planOf(
   backend: Backend,
-  { names, snapshotPrefix, ...target }: PlanQuery,
+  { names: given, snapshotPrefix, ...target }: PlanQuery,
   signal: AbortSignal,
 ): Promise<RestorePlan & { readonly snapshots: readonly Snapshot[] }> {
-  const [first = ""] = names;
-  if (names.some((name) => ASIDE.test(name))) {
-    checkAsideIsAlone(names, snapshotPrefix);
-    return { ...await asidePlan(backend, first, target.nodeId, signal), snapshots: [] };
+  if (given.some((name) => ASIDE.test(name))) {
+    checkAsideIsAlone(given, snapshotPrefix);
+    return { ...await asidePlan(backend, given[0]!, target.nodeId, signal), snapshots: [] };
   }
+  const { value: names } = await backend.read((view) => {
+    const moves = folderMoves(view);
+    return [...new Set(given.map((name) => presentName(view, name, moves)))];
+  });
+  const [first = ""] = names;
   if (snapshotPrefix !== "" && names.length !== 1) {
     throw new FleetError("invalid", "a snapshot is of one volume: name only that");
   }
@@ -35,7 +40,7 @@ export async function planOf(
   // newest of each.
   const onlyName = names.length === 1 ? first : undefined;
   const restoresAll = names.length === 0;
-  const snapshots = await snapshotsOf(backend, onlyName, signal, { newest: restoresAll });
+  const snapshots = await presentSnapshots(backend, onlyName, signal, { newest: restoresAll });
   const request = {
     ...target,
     ...(names.length > 0 ? { names } : {}),
@@ -45,6 +50,19 @@ export async function planOf(
   };
   const { value } = await backend.read((view) => planRestores(view, snapshots, request));
   return { ...value, snapshots };
+}
+
+/** Like `snapshotsOf`, but a folder that has moved also has the snapshots of its old paths. */
+export async function presentSnapshots(
+  backend: Backend,
+  name: string | undefined,
+  signal: AbortSignal,
+  options: { readonly newest?: boolean } = {},
+): Promise<Snapshot[]> {
+  const { value: moves } = await backend.read(folderMoves);
+  const hasMoved = moves.some(({ To }) => To === name);
+  const saved = await snapshotsOf(backend, hasMoved ? undefined : name, signal, options);
+  return (await backend.read((view) => withPresentPaths(view, saved, moves))).value;
 }
 
 function checkAsideIsAlone(names: readonly string[], snapshotPrefix: string): void {

@@ -19,6 +19,7 @@ export function restoreVolume(run: JobRun, name: string, job: VolumeJob): Promis
       NodeID,
       Slots: jobOf(Name)?.Slots ?? [],
       Snapshot: jobOf(Name)?.Snapshot,
+      SavedAs: jobOf(Name)?.SavedAs,
       // Set instead of `Snapshot`: the time at which the node set the wanted data aside.
       Time: jobOf(Name)?.Aside,
     })),

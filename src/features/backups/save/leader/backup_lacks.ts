@@ -64,8 +64,9 @@ function readOnlyFolders({ state, named }: FinishedBackup): string[] {
     .filter((path) => isDataName(path) && !known.includes(path));
 }
 
-/** The project's folder, if the version has one merged text instead of the folder's own files. */
+/** The project's folder, if the version has only one merged text instead of its own files. */
 function mergedProjectFolders(state: StackState): string[] {
   const folder = state.Version?.Folder;
-  return folder?.Origin?.OnDisk?.IsMerged ? [folder.Path ?? ""] : [];
+  const { IsMerged, Unshown } = folder?.Origin?.OnDisk ?? {};
+  return folder && IsMerged && !Unshown ? [folder.Path ?? ""] : [];
 }

@@ -15,8 +15,8 @@ export interface SourceFolder {
 }
 
 /**
- * The folders with the sources of builds, and with the variables and env files of inactive profiles.
- * A deployment does not store those, so no backup has them.
+ * The folders with the sources of builds, which no backup has. A version without `Unshown` also
+ * lacks the variables and env files of inactive profiles.
  */
 export async function sourceFolders(
   run: JobRun,
@@ -43,6 +43,7 @@ export async function sourceFolders(
     // A merged text has lost the `build` section, and only names the image that was built.
     return clusterImage(image) ? [sourceFolder("build", key, ".")] : [];
   });
+  if (Folder.Origin?.OnDisk?.Unshown) return builds;
   // `inactive` names the services whose profile is off. `.` is the project's folder.
   const profiles = project?.inactive?.map((key) => sourceFolder("profile", key, ".")) ?? [];
   return [...builds, ...profiles];

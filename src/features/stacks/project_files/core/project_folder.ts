@@ -10,6 +10,7 @@ import type { FolderOrigin, Source, Version } from "../../records/model/stack.ts
 import { isWrittenBy } from "./gets_copy.ts";
 import type { PlannedBind } from "./planned_bind.ts";
 import { matchingOriginals } from "@/src/model/project_files/originals.ts";
+import { sameValue } from "@/src/core/dispatcher/assignments.ts";
 
 type SentFolder = NonNullable<DeployRequest["Folder"]>;
 
@@ -32,7 +33,7 @@ export function withOrigin<S extends Source>(view: View, source: S, request: Req
   if (!Folder) return source;
   const Origin = request.sent
     ? originOfFolder(request.sent, request)
-    : originOfEdit(view, Folder.Origin, request);
+    : originOfEdit(view, withoutOutdatedFiles(source, request.base), request);
   return Origin ? { ...source, Folder: { ...Folder, Origin } } : source;
 }
 
@@ -72,6 +73,21 @@ function originOfEdit(
   if (!IsTrusted) return { ...origin, IsTrusted };
   // `HasOtherFiles` says that the version runs with data that is not from the folder.
   return origin && hasReplacedFiles(view, base) ? { ...origin, HasOtherFiles: true } : origin;
+}
+
+/** The origin without the `Unshown` files that would undo an edit of `base`. */
+function withoutOutdatedFiles(edited: Source, base: Source | undefined): FolderOrigin | undefined {
+  const origin = edited.Folder?.Origin;
+  if (!origin?.OnDisk?.Unshown) return origin;
+  const { Unshown: unshown, ...OnDisk } = origin.OnDisk;
+  if (unshown.File !== undefined) {
+    const isUnedited = edited.File === base?.File && sameValue(edited.Project, base.Project);
+    return isUnedited ? origin : { ...origin, OnDisk };
+  }
+  const textIn = (source: Source | undefined, name: string) =>
+    source?.Project?.Files.find(({ Name }) => Name === name)?.Value;
+  const Files = unshown.Files.filter(({ Name }) => textIn(edited, Name) === textIn(base, Name));
+  return { ...origin, OnDisk: { ...OnDisk, Unshown: { ...unshown, Files } } };
 }
 
 /** Whether somebody has replaced a secret or config of the version since its deployment. */

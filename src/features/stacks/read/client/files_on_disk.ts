@@ -9,6 +9,7 @@ import { rulesOf } from "@/src/core/stack/rules.ts";
 import type { OnDisk, PathAccess } from "../../records/model/stack.ts";
 import type { FileEnvironment } from "./file_context.ts";
 import type { StackInput } from "./stack_input.ts";
+import { unshownFiles } from "./unshown_files.ts";
 
 /** The most files whose owner and mode are noted. A restore makes any others private. */
 const MAX_FILES = 200;
@@ -19,10 +20,12 @@ const MAX_DOT_ENV_BYTES = 64 * 1024;
 export async function onDisk(env: FileEnvironment, input: StackInput): Promise<OnDisk> {
   const dotEnv = inProject(input, ".env");
   const Access = await accessOfFiles(env, projectFiles(input));
-  const form = input.isMerged ? { IsMerged: true } : {};
+  const isOfShell = (name: string): boolean => env.variable(name) !== undefined;
+  const Unshown = unshownFiles(input.parsed, input.isMerged, isOfShell);
+  const form = { ...(input.isMerged && { IsMerged: true }), ...(Unshown && { Unshown }) };
   // `paths.variables` is the last env file that was read. `Access` lists only files that exist.
   const usesDotEnv = input.paths.variables === dotEnv && Access.some(({ Path }) => Path === dotEnv);
-  const DotEnv = usesDotEnv ? await dotEnvLayout(env, input, dotEnv) : undefined;
+  const DotEnv = usesDotEnv ? await dotEnvLayout(env, input, dotEnv, Unshown) : undefined;
   if (DotEnv === undefined) return { Access, ...form };
   // If the shell overrides a variable, the restored `.env` has the shell's value, which the file's
   // readers must not see. Without an entry in `Access`, only its owner can read it.
@@ -78,9 +81,11 @@ async function dotEnvLayout(
   env: FileEnvironment,
   { request: { Project }, file }: StackInput,
   path: string,
+  unshown: OnDisk["Unshown"],
 ): Promise<string | undefined> {
   const bytes = await env.readFile(path).catch(() => undefined);
   if (!bytes || bytes.length > MAX_DOT_ENV_BYTES) return undefined;
-  const values = new Map(Project?.Variables.map(({ Name, Value = "" }) => [Name, Value]));
+  const variables = [...unshown?.Variables ?? [], ...Project?.Variables ?? []];
+  const values = new Map(variables.map(({ Name, Value = "" }) => [Name, Value]));
   return withValues(fileText(path, bytes), values, { rules: rulesOf(file) }).text;
 }

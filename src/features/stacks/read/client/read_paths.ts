@@ -94,7 +94,7 @@ export async function readInactiveMounts(
 }
 
 /** `path` relative to `folder`, beginning with `.` or `..`. */
-function relativeTo(folder: string, path: string): string {
+export function relativeTo(folder: string, path: string): string {
   const base = folder.split("/").filter(Boolean);
   const names = path.split("/").filter(Boolean);
   const firstDifference = base.findIndex((name, i) => name !== names[i]);

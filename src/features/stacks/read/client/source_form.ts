@@ -94,7 +94,9 @@ function maybeDropDotEnv(
   if (wasFile && variables.size === 0) files.set(".env", "");
 }
 
-function sortedEntries(values: ReadonlyMap<string, string>): { Name: string; Value: string }[] {
+export function sortedEntries(
+  values: ReadonlyMap<string, string>,
+): { Name: string; Value: string }[] {
   return [...values].sort().map(([Name, Value]) => ({ Name, Value }));
 }
 

@@ -51,6 +51,7 @@ export interface StackInput {
   readonly paths: { readonly compose: readonly string[]; readonly variables: string };
   /** Whether the request has one merged text in place of the person's own. */
   readonly isMerged: boolean;
+  readonly parsed: ParsedProject;
   /** Whether a program of a `provider` has run, with the project's variables. */
   readonly hasProviders: boolean;
   /**
@@ -143,6 +144,7 @@ export async function readUncheckedInput(
   return await withSourceForm(project, Folder, warn, {
     file,
     desired,
+    parsed: project,
     lookup: read.lookup,
     inactive: read.inactive ?? [],
     unbuilt,

@@ -74,6 +74,11 @@ export class Usage {
     return { variables: new Map([...this.#variables].filter(isShown)), files };
   }
 
+  /** The variables and files, with all values. */
+  all(): { variables: Map<string, string>; files: Map<string, string> } {
+    return { variables: new Map(this.#variables), files: new Map(this.#files) };
+  }
+
   /** A variable is shown if an active part of the file uses it, or a service has its value. */
   #shownRule(
     { services }: StackFile,

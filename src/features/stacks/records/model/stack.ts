@@ -80,6 +80,15 @@ const KeptPath = obj({
 export const PathAccess = obj({ Path: str, Mode: uint, Uid: uint, Gid: uint });
 export type PathAccess = Infer<typeof PathAccess>;
 
+/** What the project's files have, and its version must not show or cannot hold. */
+export const Unshown = obj({
+  ...StackProject.entries,
+  /** For a merged text: the first compose file as it is written, and the names of its overrides. */
+  File: opt(str),
+  Overrides: opt(list(str)),
+});
+export type Unshown = Infer<typeof Unshown>;
+
 /** How the project's files were on their node, for a restore. The API never answers with this. */
 export const OnDisk = obj({
   Access: list(PathAccess),
@@ -87,6 +96,8 @@ export const OnDisk = obj({
   DotEnv: opt(str),
   /** Set if the version has one merged text in place of these files. */
   IsMerged: opt(bool),
+  /** The files behind a merged text, or the variables and env files of inactive profiles. */
+  Unshown: opt(Unshown),
 });
 export type OnDisk = Infer<typeof OnDisk>;
 

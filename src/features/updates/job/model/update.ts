@@ -39,7 +39,11 @@ const Checkpoint = obj({
   /** When the app was stopped. The data has every write until then. */
   StoppedAt: opt(str),
   /** The copied volumes and folders, each with its node. Empty for a stack without data. */
-  Parts: list(StackPart),
+  Parts: list(obj({
+    ...StackPart.entries,
+    /** In a rollback: the path at which the folder was copied, if it has moved since. */
+    SavedAs: opt(str),
+  })),
   /** The stack's data that the checkpoint lacks. */
   Uncovered: opt(list(Uncovered)),
   Services: list(ServiceSpec),

@@ -27,6 +27,7 @@ import { restoreOriginals, wasOnlyEdits } from "./restore_originals.ts";
 import { replayedSpecs } from "@/src/features/stacks/protection/model/stack_guards.ts";
 import { pastOfCheckpoint, resumeServices } from "../../job/core/return_to_checkpoint.ts";
 import type { View } from "@/src/model/view.ts";
+import { movedVersion } from "./moved_checkpoint.ts";
 
 /** Gives the stack the services of the checkpoint, with their secrets and configs. */
 export function restoreServices(context: ControlContext, stack: string, job: Job): void {
@@ -41,6 +42,10 @@ export function restoreServices(context: ControlContext, stack: string, job: Job
   // "Originals" are the files that services mount from the project's folder. If the update has only
   // brought edits of them, the old services must not mount the edited files.
   const isOnlyEdits = wasOnlyEdits(tx, stack, checkpoint);
+
+  const oldVersion = job.IsRollback
+    ? movedVersion(tx, stack, checkpoint)
+    : storedVersion(tx, stack, checkpoint.StackVersion ?? 0);
 
   // The job gives up its claims on the services and on the volumes, which would refuse the changes.
   releaseServices(tx, stack, { areStopped: hasData(job) });
@@ -58,7 +63,6 @@ export function restoreServices(context: ControlContext, stack: string, job: Job
   const isRewound = hasData(job) && checkpoint.Past !== undefined;
   resumeServices(context, stack, past, isRewound);
 
-  const oldVersion = storedVersion(tx, stack, checkpoint.StackVersion ?? 0);
   if (!oldVersion) return;
   const description = `Version ${oldVersion.Number} again, from before the update.\n`;
   // The specs are written already. This deployment records the version, marks the later versions as

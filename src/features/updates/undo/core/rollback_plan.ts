@@ -12,15 +12,16 @@ import type { Uncovered } from "@/src/model/data/uncovered.ts";
 import { uncoveredText } from "@/src/features/backups/save/uncovered.model.ts";
 import { coverOf, titlesOf } from "../../job/core/covered_data.ts";
 import { checkpointHooks, servicesOf } from "../../job/core/records.ts";
+import { movedCheckpoint } from "./moved_checkpoint.ts";
 
 /**
- * The stack's checkpoint, with `Uncovered` set to the data that it lacks by now.
+ * The stack's checkpoint with today's paths, and with `Uncovered` set to the data that it lacks by now.
  * @throws FleetError not-found if it is missing or has expired; conflict if the stack is down, or
- * its data has moved
+ * its data has left its node
  */
 export function usableCheckpoint(view: View, stack: string, nowMs: number): Checkpoint {
-  const checkpoint = view.get("update", stack)?.Checkpoint;
-  if (!checkpoint || timeMs(checkpoint.Until) <= nowMs) {
+  const stored = view.get("update", stack)?.Checkpoint;
+  if (!stored || timeMs(stored.Until) <= nowMs) {
     throw new FleetError(
       "not-found",
       `the stack ${stack} has no checkpoint: a safe update keeps one for ${KEPT_DAYS} days, and fleet stack restore brings back a backup`,
@@ -29,6 +30,7 @@ export function usableCheckpoint(view: View, stack: string, nowMs: number): Chec
   if (servicesOf(view, stack).length === 0) {
     throw new FleetError("conflict", `the stack ${stack} is down: run fleet up first`);
   }
+  const checkpoint = movedCheckpoint(view, stack, stored);
   checkDataHasNotMoved(view, stack, checkpoint);
   return { ...checkpoint, Uncovered: dataMissingFrom(view, stack, checkpoint) };
 }
@@ -42,7 +44,7 @@ function checkDataHasNotMoved(view: View, stack: string, checkpoint: Checkpoint)
     !presentParts.some((part) => part.Name === saved.Name && part.NodeID === saved.NodeID)
   );
   if (!moved) return;
-  const { Name, NodeID } = moved;
+  const { Name, NodeID, SavedAs = Name } = moved;
   const canMoveBack = presentParts.some((part) => part.Name === Name) && view.get("node", NodeID);
   if (canMoveBack) {
     const node = nameOfNode(view, NodeID);
@@ -54,7 +56,7 @@ function checkDataHasNotMoved(view: View, stack: string, checkpoint: Checkpoint)
   }
   throw new FleetError(
     "conflict",
-    `${Name} was moved, removed or shared after the checkpoint: fleet volume restore ${Name}@${checkpoint.At} brings back only its data`,
+    `${Name} was moved, removed or shared after the checkpoint: fleet volume restore ${SavedAs}@${checkpoint.At} brings back only its data`,
   );
 }
 

@@ -60,7 +60,7 @@ export async function restoreStep(
   replacer.swaps.checkWhole(requested);
   // All parts have the checkpoint's time as their version. `request.at` is the start of this job.
   const checkpointTime = request.parts[0]?.version ?? "";
-  const unrestored = findUnrestored(ownFolder, requested, checkpointTime);
+  const unrestored = findUnrestoredParts(ownFolder, request.parts, checkpointTime);
   const results = await replaceByCheckpoints(volumes, { step, request, unrestored }, signal);
   return requested.map((name) => {
     // A part without a new result was restored by an earlier attempt of this job.
@@ -68,6 +68,20 @@ export async function restoreStep(
       earlierResult(ownFolder, name, request.at);
     return withOldData(ownFolder, result, request);
   });
+}
+
+/** A checkpoint knows a folder that has moved by its old path. The result has the present names. */
+function findUnrestoredParts(
+  ownFolder: string,
+  parts: RestoreRequest["parts"],
+  checkpointTime: string,
+): Unrestored {
+  const presentNames = new Map(parts.map(({ name, savedAs = name }) => [savedAs, name]));
+  const { names, entries } = findUnrestored(ownFolder, [...presentNames.keys()], checkpointTime);
+  return {
+    names: names.map((saved) => presentNames.get(saved)!),
+    entries: new Map([...entries].map(([saved, entry]) => [presentNames.get(saved)!, entry])),
+  };
 }
 
 /**

@@ -13,7 +13,7 @@ import { undoneNote } from "../../replace/model/old_data_words.ts";
 const { test } = needing("mount rights", "rsync", "mkfs.ext4", "mkfs.xfs");
 const { signal } = new AbortController();
 
-function undo(checkpoints: Checkpoints, { names, at }: { names: string[]; at: string }) {
+function rollBack(checkpoints: Checkpoints, { names, at }: { names: string[]; at: string }) {
   const parts = names.map((name) => ({ name, version: at }));
   return checkpoints.replace("replace", { at: new Date().toISOString(), parts }, signal);
 }
@@ -67,7 +67,7 @@ for (const [fs, restarts] of [[undefined, false], ["ext4", true], ["xfs", false]
     if (restarts) checkpoints = world.boot();
     await checkpoints.finish(wish(), signal);
     await sh("cd disk/data; echo migrated >a; rm -r sub");
-    for (const _ of ["once", "again"]) await undo(world.boot(), wish());
+    for (const _ of ["once", "again"]) await rollBack(world.boot(), wish());
     assert.deepEqual(await world.list(), stopped);
     await checkpoints.drop(wish(), signal);
     const [failed, ...others] = aside();
@@ -121,7 +121,7 @@ test("a checkpoint comes back after the new version has filled the engine's disk
   await checkpoints.copy(wish(), signal);
   await checkpoints.finish(wish(), signal);
   await sh("cd disk/data; ! fallocate -l 1G table; sync -f .; cat /dev/zero >log || sync -f .");
-  await undo(checkpoints, wish());
+  await rollBack(checkpoints, wish());
   assert.deepEqual(await world.list(), before);
 });
 
@@ -137,7 +137,7 @@ test("a link that has become a folder leads no write out of the copy, and a sing
   await sh("cd disk/data; rm d; mkdir d; echo container >d/x");
   await checkpoints.finish(wish, signal);
   await sh("echo new >disk/file");
-  await undo(checkpoints, wish);
+  await rollBack(checkpoints, wish);
   const texts = ["outside/x", "disk/data/d/x", "disk/file"].map((path) =>
     Deno.readTextFileSync(`${root}/${path}`)
   );
@@ -234,4 +234,20 @@ test("a program of the host that writes to the data refuses a checkpoint, and no
     assert.deepEqual(undoneNote(await undo(checkpoints, wish)), {});
   }
   assert.equal(await world.sh("cd disk/data; cat b today/recording"), "same\nend\n");
+});
+
+test("a checkpoint comes back into its folder after that has moved", async () => {
+  await using world = await node();
+  const { root, sh } = world;
+  const request = world.wish(1, [`${root}/disk/data`, `${root}/disk/data/sub`]);
+  const checkpoints = world.boot();
+  await checkpoints.copy(request, signal);
+  await checkpoints.finish(request, signal);
+  await sh("mv disk moved; cd moved/data; echo migrated >a; rm sub/link");
+  await checkpoints.check(request, signal);
+  const parts = request.names.map((savedAs) => (
+    { name: savedAs.replace("/disk/", "/moved/"), savedAs, version: request.at }
+  ));
+  await checkpoints.replace("replace", { at: new Date().toISOString(), parts }, signal);
+  assert.equal(await sh("test ! -e disk; cat moved/data/a moved/data/sub/link"), "one\nsame\n");
 });

@@ -112,12 +112,23 @@ export interface NodeShare {
   readonly request: ReplaceRequest;
 }
 
+interface SharedPart {
+  readonly Name: string;
+  readonly NodeID: string;
+  readonly SavedAs?: string;
+  readonly version: string;
+}
+
+const requestedPart = ({ Name: name, SavedAs: savedAs, version }: SharedPart): RequestedPart => (
+  { name, version, ...(savedAs && { savedAs }) }
+);
+
 /** Groups a job's parts by their nodes. */
 export const nodeShares = (
-  parts: readonly { readonly Name: string; readonly NodeID: string; readonly version: string }[],
+  parts: readonly SharedPart[],
   request: Omit<ReplaceRequest, "parts">,
 ): NodeShare[] =>
   [...Map.groupBy(parts, ({ NodeID }) => NodeID)].map(([nodeId, nodeParts]) => ({
     nodeId,
-    request: { ...request, parts: nodeParts.map(({ Name: name, version }) => ({ name, version })) },
+    request: { ...request, parts: nodeParts.map(requestedPart) },
   }));
