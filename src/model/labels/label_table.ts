@@ -73,7 +73,7 @@ export const KNOWN_LABELS: readonly KnownLabel[] = [
   ...written(["container"], `${SETTING_PREFIX}KEY`),
   ...written(["config"], "io.fleet.stack-version", "io.fleet.stack-author"),
   ...written(["config"], "io.fleet.stack-result", "io.fleet.stack-reason"),
-  ...written(["config"], "io.fleet.stack-warnings", "io.fleet.stack-parts"),
+  ...written(["config"], "io.fleet.stack-parts"),
   ...written([], "io.fleet.secret-files"),
   ...written([], "io.fleet.node", "io.fleet.network", `io.fleet.attachment.ID`),
   ...written([], "io.fleet.placeholder", "io.fleet.asked"),

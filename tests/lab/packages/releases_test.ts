@@ -9,6 +9,7 @@ import { beginRequests, contents, type Extra, fill, useStacks } from "../support
 import { OLDER_RELEASES, type Release, releasedBinary, RELEASES } from "../support/released.ts";
 import { upgradeOnlyManager } from "../support/single_upgrade.ts";
 import { oldRepo } from "../repos/old_repo.ts";
+import { must } from "@/src/adapters/lab_hosts/process.ts";
 
 const CREATE = "service create -q -d --no-resolve-image --init";
 const ONLY = Deno.env.get("FLEET_TEST_RELEASE");
@@ -51,9 +52,7 @@ async function walk(t: Deno.TestContext, lab: FleetLab, release: Release, folder
   };
 
   for (const { name } of lab.lab.hosts) await install(name, old);
-  await lab.form({ managers: 2 });
-  // The old release then stores snapshots as well as log entries.
-  await fleet("h1", "update --snapshot-interval 30");
+  await form(lab, old);
   const extras: Extra[] = [];
   if (release !== "3cc8c55") extras.push(await oldRepo(lab, cleanup));
   await fill(lab, release, { folder, extras });
@@ -115,6 +114,21 @@ async function walk(t: Deno.TestContext, lab: FleetLab, release: Release, folder
   });
 
   await useStacks(t, lab, release);
+}
+
+/** Makes h1 and h2 managers, and h3 a worker, with the release's own command line. */
+async function form(lab: FleetLab, old: string): Promise<void> {
+  const run = async (host: string, line: string): Promise<string> =>
+    (await must([old, ...line.split(" ")], { env: lab.host(host).env(), timeoutMs: 120_000 }))
+      .trim();
+  const { address } = lab.host("h1");
+  await run("h1", `init --advertise-addr ${address}`);
+  for (const [host, role] of [["h2", "manager"], ["h3", "worker"]] as const) {
+    await run(host, `join --token ${await run("h1", `join-token -q ${role}`)} ${address}`);
+  }
+  await untilReady(lab);
+  // The old release then stores snapshots as well as log entries.
+  await run("h1", "update --snapshot-interval 30");
 }
 
 interface NodeRow {

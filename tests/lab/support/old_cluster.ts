@@ -214,12 +214,12 @@ export function openLog(dataDir: string): RaftLogStore {
   return RaftLogStore.open(path, keys.keys());
 }
 
-/** The ids of a node's agent and restart scripts, if their command lines begin with `program`. */
-export async function agentProcesses(dataDir: string, program = ""): Promise<number[]> {
+/** The ids of a node's agent and restart scripts. */
+async function agentProcesses(dataDir: string): Promise<number[]> {
   const found: number[] = [];
   for await (const { name } of Deno.readDir("/proc")) {
     const line = await Deno.readTextFile(`/proc/${name}/cmdline`).catch(() => "");
-    if (line.startsWith(program) && line.includes(`\0agent\0--data-dir\0${dataDir}\0`)) {
+    if (line.includes(`\0agent\0--data-dir\0${dataDir}\0`)) {
       found.push(Number(name));
     }
   }

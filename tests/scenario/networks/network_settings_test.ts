@@ -99,7 +99,7 @@ Deno.test("a fixed address leads to one node through an update and a node's deat
   assert.deepEqual(nodes(), ["10.1.0.1"]);
 });
 
-Deno.test("a loopback port stays closed to other machines and on older nodes", async () => {
+Deno.test("a loopback port stays closed to other machines", async () => {
   const world = new World();
   const spec = (PublishedPort: number): ServiceSpec => ({
     Name: "db",
@@ -122,8 +122,6 @@ Deno.test("a loopback port stays closed to other machines and on older nodes", a
     assert.deepEqual(users.map(({ name }) => name), ["output"]);
   }
   assert.throws(() => world.updateService("db", () => spec(81)), /published at another port/);
-  world.addNode("old", { Role: "manager", Spec: { Role: "manager" } });
-  assert.throws(() => world.addService({ ...spec(0), Name: "b" }), /upgrade it first/);
 });
 
 Deno.test("a macvlan task runs at the parent, and is updated with one address", async () => {

@@ -477,22 +477,6 @@ Deno.test("a new machine does not inherit the waiting time of its namesake", asy
   assert.equal(app.store.get("stack", "s")!.Home!.Losses, undefined);
 });
 
-Deno.test("while a manager runs 0.5.0, no app is away and no drain moves data", async () => {
-  for (const services of [WEB, SHOP]) {
-    const app = await App.start(services, { hasStandby: true });
-    app.updateNode("n1", (node) => ({
-      ...node,
-      Role: "manager",
-      Spec: { Role: "manager" },
-      Description: { ...node.Description, Levels: { ...node.Description!.Levels, stacks: 5 } },
-    }));
-    app.offer("n2", "drain");
-    assert.equal(await app.nodes(WEB), "n1");
-    assert.equal(app.moves(), "");
-    assert.equal(app.store.get("stack", "s")!.Home!.Away, undefined);
-  }
-});
-
 Deno.test("scaling back to one replica keeps the one at home, or brings one there", async () => {
   for (const isHomeBack of [false, true]) {
     const app = await App.start({ web: "deploy: {replicas: 3}", db: SHOP["db"]! });

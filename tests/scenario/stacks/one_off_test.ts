@@ -161,7 +161,7 @@ Deno.test("run refuses lost data, and a node that cannot attach", async () => {
       Description: { ...node.Description, Levels },
     });
   });
-  assert.match(await world.refused("compose run db psql"), /too old .* on h1, run fleet upgrade/);
+  assert.match(await world.refused("compose run db psql"), /another version of fleet/);
   world.change((tx) => {
     const node = tx.get("node", "node1")!;
     tx.update("node", { ...node, Description: { ...node.Description, Levels: OWN_LEVELS } });
