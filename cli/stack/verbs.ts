@@ -6,7 +6,7 @@ export const STACK_NOTES = `To rename an app, deploy it under the new name with 
        volumes: {data: {name: OLD_data, external: true}}
      Also add and mount those that the file lacks, such as OLD_db.var.lib.mysql.
   2. Run fleet stack rm OLD, which keeps the data, and then fleet up.
-  3. Repeat what you had set by command: logins, schedules and the standby.
+  3. Repeat what you had set by command: schedules and the standby.
 To rename only its folder, set "name: OLD" in the compose file first.`;
 
 export const STACK: Entries = {

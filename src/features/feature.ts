@@ -20,6 +20,7 @@ import type { StandbyFeature } from "../model/stacks/standby.ts";
 import type { VersionFeature } from "../model/stacks/abandoned_version.ts";
 import type { SightFeature } from "../model/access/sight.ts";
 import type { TokenFeature } from "../api/access/identify.ts";
+import type { GuardingFeature } from "../model/domains/file_spec.ts";
 import type { ChoosingFeature } from "../model/ports/exposure.ts";
 
 /** What a feature adds to the kernel. `src/wiring/features.ts` lists the features. */
@@ -31,6 +32,7 @@ export interface Feature<Own extends object = object>
     OrchestratorFeature,
     HomeFeature,
     ChoosingFeature,
+    GuardingFeature,
     StuckMoveFeature,
     StandbyFeature,
     VersionFeature,

@@ -3,7 +3,7 @@ import type { ConfigSpec } from "../../model/files/config.ts";
 import type { NetworkSpec } from "../../model/networks/network.ts";
 import type { NodeSpec } from "../../model/nodes/node.ts";
 import type { SecretSpec } from "../../model/files/secret.ts";
-import type { UpdateOrder } from "../../model/services/service.ts";
+import type { Service, UpdateOrder } from "../../model/services/service.ts";
 import type { ServiceSpec } from "../../model/services/service_spec.ts";
 import type { TunnelSettings } from "../../model/networks/tunnel.ts";
 import type { Renumbering } from "../../model/networks/renumbering.ts";
@@ -14,7 +14,10 @@ import type { Renumbering } from "../../model/networks/renumbering.ts";
  * in `token.revoke`.
  */
 export interface KernelMethods {
-  "service.create": { args: { spec: ServiceSpec }; result: { id: string; warnings: string[] } };
+  "service.create": {
+    args: { spec: ServiceSpec; fileLabels?: Service["FileLabels"] };
+    result: { id: string; warnings: string[] };
+  };
   "service.update": {
     args: {
       id: string;
@@ -27,6 +30,7 @@ export interface KernelMethods {
       order?: UpdateOrder;
       /** New containers no longer mount the project's files in place. */
       onCopies?: boolean;
+      fileLabels?: Service["FileLabels"];
     };
     result: { warnings: string[] };
   };

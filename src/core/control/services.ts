@@ -73,6 +73,7 @@ export function createService(
     Endpoint: endpointWithPorts(tx, spec),
     ...settled.stored,
     ...checked,
+    ...(args.fileLabels && { FileLabels: args.fileLabels }),
     ...(trace === undefined ? {} : { Trace: trace }),
   });
   return {
@@ -170,7 +171,8 @@ export function updateService(
       }: a stack needs the labels fleet.… in its file`,
     );
   }
-  warnings.push(...storeNewSpec(context, { ...service, ...checked }, spec, args.order));
+  const ofFile = args.fileLabels && { FileLabels: args.fileLabels };
+  warnings.push(...storeNewSpec(context, { ...service, ...checked, ...ofFile }, spec, args.order));
   return { warnings };
 }
 

@@ -2,6 +2,7 @@
 import { portUsers } from "@/src/adapters/host/port_users.ts";
 import { serveCalls } from "@/src/roles/exchange/node_calls.ts";
 import type { Feature } from "@/src/features/feature.ts";
+import { protectFileSpec } from "./protection/core/docker_files.ts";
 import { carryOverRemoved, updateCarryovers } from "./protection/core/carryovers.ts";
 import { Carryover } from "./protection/model/carryover.ts";
 import { abandonedVersionAt } from "./versions/core/abandoned_version.ts";
@@ -93,6 +94,7 @@ export const stacks: Feature<Pick<Host, "engine" | "tasks">> = {
   // is about to be stored or removed.
   settle: updateCarryovers,
   beforeRemoval: carryOverRemoved,
+  protectFileSpec,
   // A cluster that is restored from a backup gives up the deployments that await their verdict.
   afterRestore: endJudging,
   afterClockStep: stepStackTimes,

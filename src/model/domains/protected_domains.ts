@@ -58,6 +58,8 @@ interface Past {
   readonly former: readonly Protection[];
   /** The names that other holders have left to it, as when an app or a service is renamed. */
   readonly taken: readonly Protection[];
+  /** For each new name: the wider name of another holder that has got its requests so far. */
+  readonly wider: ReadonlyMap<Domain, Protection>;
 }
 
 function pastOf(view: View, claim: Claim): Past {
@@ -75,7 +77,19 @@ function pastOf(view: View, claim: Claim): Past {
     .filter(isLeft);
   const taken = [...new Set([...ofSameName, ...ofNewHosts, ...belowWildcards])]
     .filter((row) => holderKey(row) !== holderKey(claim));
-  return { own, former: rows.filter(({ IsFormer }) => IsFormer), taken };
+  const former = rows.filter(({ IsFormer }) => IsFormer);
+  return { own, former, taken, wider: widerNames(view, claim) };
+}
+
+function widerNames(view: View, claim: Claim): Map<Domain, Protection> {
+  const found = new Map<Domain, Protection>();
+  for (const domain of claim.domains) {
+    if (!domain.Path || domain.To || view.get("protection", domainName(domain))) continue;
+    const served = rowsOfHost(view, domain.Host).filter((row) => isInUse(view, row));
+    const row = servingDomain(served, domain);
+    if (row && holderKey(row) !== holderKey(claim)) found.set(domain, row);
+  }
+  return found;
 }
 
 /** Whether the row's holder still serves its name. */
@@ -104,7 +118,7 @@ function keptFor(domain: Domain, claim: Claim, past: Past): Restrictions {
     if (domain[kind]) return undefined;
     const source = hosts.map((rows) => sourceAmong(rows, domain, kind))
       .find((row) => row?.[kind] && (row.ID === domainName(domain) || !isNamed(row, kind, claim)));
-    return source?.[kind];
+    return source?.[kind] ?? past.wider.get(domain)?.[kind];
   };
   const Logins = claim.removesLogins ? undefined : inherited("Logins");
   return defined({ Logins, Allow: inherited("Allow") });
@@ -169,7 +183,11 @@ function movedPaths(claim: Claim, { own, taken }: Past): Protection[] {
 }
 
 /** What a row stores of a domain. A name within a wider domain stores only its own protection. */
-export function restrictionsOf(domain: Domain & Partial<ProtectedDomain>): Restrictions {
+export function restrictionsOf(
+  domain: Domain & Partial<ProtectedDomain>,
+): Restrictions & Pick<Protection, "IsOpened"> {
   const { Logins, Allow } = domain.within ? domain.kept ?? {} : domain;
-  return defined({ Logins, Allow: Allow?.includes(EVERYBODY) ? undefined : Allow });
+  return Allow?.includes(EVERYBODY)
+    ? { ...defined({ Logins }), IsOpened: true }
+    : defined({ Logins, Allow });
 }

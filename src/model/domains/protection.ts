@@ -16,6 +16,8 @@ const fields = {
   /** As in a `Domain`, but never `everybody`. A row without both says that the name is open. */
   Logins: opt(list(str)),
   Allow: opt(list(str)),
+  /** Set while the labels say `allow=everybody`. */
+  IsOpened: opt(bool),
 };
 
 /** A row without the store's own fields, as a stack's backup has it. */

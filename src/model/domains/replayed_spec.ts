@@ -1,8 +1,9 @@
 /** A rollback, an undo or a restore brings back an old spec, whose author could not know today's protection. */
 import { ownLabel, withOwnLabel } from "../labels/own_labels.ts";
+import { EVERYBODY } from "../networks/address_lists.ts";
 import type { ServiceSpec } from "../services/service_spec.ts";
 import type { View } from "../view.ts";
-import type { Domain } from "./domain.ts";
+import { type Domain, domainName } from "./domain.ts";
 import { claimOf, protectedDomains } from "./protected_domains.ts";
 import { DOMAIN_LABEL, domainsIfValid, domainsIn, LOGINS_LABEL } from "./service_domains.ts";
 
@@ -22,12 +23,20 @@ export function replayedSpec(view: View, spec: ServiceSpec): ServiceSpec {
   }
   const entries = ownLabel(Labels, DOMAIN_LABEL)!.split(/\s+/).filter(Boolean);
   const replayed = entries.map((entry, index) =>
-    differs("Allow", written[index]!, index) ? withoutAllow(entry) : entry
+    differs("Allow", written[index]!, index) || reopens(view, written[index]!)
+      ? withoutAllow(entry)
+      : entry
   );
   if (replayed.join() !== entries.join()) {
     Labels = withOwnLabel(Labels, DOMAIN_LABEL, replayed.join(" "));
   }
   return { ...spec, Labels };
+}
+
+/** Without `allow=everybody`, a local name is closed, and so is any name at a rented server. */
+function reopens(view: View, domain: Domain): boolean {
+  const row = view.get("protection", domainName(domain));
+  return row !== undefined && !row.IsOpened && domain.Allow?.includes(EVERYBODY) === true;
 }
 
 /** An entry of the label with the domains, without its options `allow=`. */

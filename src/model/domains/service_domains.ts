@@ -43,7 +43,8 @@ export function domainsIn(
   const { defaultPort = DEFAULT_PORT } = options;
   const text = ownLabel(Labels, DOMAIN_LABEL);
   if (text === undefined) {
-    if (ownLabel(Labels, LOGINS_LABEL) !== undefined) bad(`${LOGINS_LABEL} needs ${DOMAIN_LABEL}`);
+    // An empty list also says that a site of another proxy is meant to be open.
+    if (ownLabel(Labels, LOGINS_LABEL)?.trim()) bad(`${LOGINS_LABEL} needs ${DOMAIN_LABEL}`);
     if (!options.traefik) return { domains: [], remarks: [] };
     // Read the container's labels too, because that is where compose files written for a single
     // machine put Traefik's labels.

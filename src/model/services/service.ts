@@ -3,7 +3,7 @@
  * updates, schedule and scaling.
  */
 import { Domain, SeenPorts } from "../domains/domain.ts";
-import { bool, type Infer, int, list, obj, oneOf, opt, str } from "../json.ts";
+import { bool, type Infer, int, labels, list, obj, oneOf, opt, str } from "../json.ts";
 import { metaFields, Version } from "../meta.ts";
 import { EndpointSpec, PortConfig, ServiceSpec } from "./service_spec.ts";
 import { OneOff } from "./one_off.ts";
@@ -143,6 +143,8 @@ export const Service = obj({
   SeenPorts: opt(SeenPorts),
   /** Internal: labels as `NAME=VALUE` that may give the service rights; see `checked_labels.ts`. */
   CheckedLabels: opt(list(str)),
+  /** Internal: the labels for proxies that the last file of `docker stack deploy` had. */
+  FileLabels: opt(labels),
   /** Internal: set if the service is a one-off container. */
   OneOff: opt(OneOff),
   /**

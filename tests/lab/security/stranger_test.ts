@@ -21,6 +21,8 @@ const SERVE = "mkdir -p /data/admin; echo private | tee /data/index.html /data/a
   "exec httpd -f -h /data";
 const WEB = "diary.example.com:80,allow=everybody wiki.lan:80";
 const PANEL = "panel.example.com:80";
+const DOCKER = "DOCKER_HOST=$FLEET_HOST docker";
+const CADDY_LOGIN = "caddy.basic_auth.ann";
 
 /** The status that the stranger gets. The owner gets each page at home, with her password. */
 const PAGES: Readonly<Record<string, number>> = {
@@ -86,6 +88,10 @@ async function walk(t: Deno.TestContext, server: HomeServer): Promise<void> {
     await h1.write(`${FOLDER}/compose.yaml`, fileOf(version));
     await sh(command);
   };
+  const hasCaddyLogin = async (): Promise<boolean> => {
+    const format = "--format '{{json .Spec.Labels}}'";
+    return (await sh(`${DOCKER} service inspect ${format} diary_panel`)).includes(CADDY_LOGIN);
+  };
   const join = async (name: string): Promise<void> => {
     const token = (await sh("fleet join-token -q worker")).trim();
     const own = server.host(name).address;
@@ -120,21 +126,16 @@ async function walk(t: Deno.TestContext, server: HomeServer): Promise<void> {
   ]);
   let pages;
   try {
-    await step(
-      "docker stack deploy",
-      () =>
-        deploy(
-          2,
-          "DOCKER_HOST=$FLEET_HOST docker stack deploy --resolve-image never -c compose.yaml diary",
-        ),
-    );
-    await step(
-      "docker service update",
-      () =>
-        sh(
-          `DOCKER_HOST=$FLEET_HOST docker service update -d --label-add fleet.domain=${PANEL} diary_panel`,
-        ),
-    );
+    await step("docker stack deploy", async () => {
+      await sh(`${DOCKER} service update -d --label-add ${CADDY_LOGIN}=hash diary_panel`);
+      await deploy(2, `${DOCKER} stack deploy --resolve-image never -c compose.yaml diary`);
+      assert.ok(await hasCaddyLogin());
+    });
+    await step("docker service update", async () => {
+      const labels = `--label-add fleet.domain=${PANEL} --label-rm ${CADDY_LOGIN}`;
+      await sh(`${DOCKER} service update -d ${labels} diary_panel`);
+      assert.ok(!await hasCaddyLogin());
+    });
     await step(
       "fleet stack deploy",
       () => deploy(3, "fleet stack deploy -y -c compose.yaml diary"),

@@ -412,3 +412,125 @@ Deno.test("the question comes for a file's own login, and not for a domain that 
     await up(world, `services:\n${blog}`, "up --remove-orphans");
   }
 });
+
+Deno.test("a script does not let in a person or an address that a command has shut out", async () => {
+  const cases = [
+    { file: fileWith(loginKey(`${ANN} ${BOB}`)), command: SET_LOGIN },
+    { file: fileWith(loginKey("")), command: SET_LOGIN },
+    {
+      file: fileWith("", `${HOST}:80,allow=private,allow=203.0.113.7`),
+      command: `service update -d --domain ${HOST}:80,allow=private shop_web`,
+    },
+  ];
+  for (const { file, command } of cases) {
+    await using world = await running(file);
+    const asInFile = domainsOf(world);
+    await world.fleet(command);
+    const byHand = domainsOf(world);
+    assert.match(await world.refused("up"), /has restricted shop\.example\.com[^]*--yes/);
+    assert.deepEqual(domainsOf(world), byHand);
+    await world.fleet("up --yes");
+    assert.deepEqual(domainsOf(world), asInFile);
+  }
+});
+
+const isRule = (name: string): boolean => name === "caddy" || name.endsWith(".rule");
+const unguarded = (labels: Record<string, string>): Record<string, string> =>
+  filterValues(labels, (_, name) => isRule(name));
+const routingIn = (world: World, name: string): Record<string, string> =>
+  filterValues(
+    world.store.byName("service", name)!.Spec.Labels!,
+    (_, label) => /^(caddy|traefik)/.test(label),
+  );
+
+/** Sends a service as `docker stack deploy` does, and returns the warnings. */
+function deployAsDocker(
+  world: World,
+  Name: string,
+  labels: Record<string, string>,
+  Image = "app:1",
+): Promise<string> {
+  const Labels = { "com.docker.stack.namespace": Name.split("_")[0]!, ...labels };
+  const old = world.store.byName("service", Name);
+  const path = old ? `/services/${old.ID}/update?version=${old.Version.Index}` : "/services/create";
+  return world.postAsDocker(path, { Name, Labels, TaskTemplate: { ContainerSpec: { Image } } });
+}
+
+/** Changes the labels of shop_web as `docker service update` does. */
+async function editAsDocker(world: World, labels: Record<string, string>): Promise<void> {
+  const { ID, Version, Spec } = await world.ask("GET", "/services/shop_web");
+  const Labels = { "com.docker.stack.namespace": "shop", ...labels };
+  await world.postAsDocker(`/services/${ID}/update?version=${Version.Index}`, { ...Spec, Labels });
+}
+
+Deno.test("docker stack deploy keeps a guard that was given by hand, and removes its file's own", async () => {
+  for (const guarded of Object.values(GUARDED)) {
+    await using world = new World();
+    const open = unguarded(guarded("ann"));
+    for (const labels of [guarded("bob"), guarded("ann"), open]) {
+      await deployAsDocker(world, "shop_web", labels);
+      assert.deepEqual(routingIn(world, "shop_web"), labels);
+      await world.fleet("stack rm --yes shop");
+      await deployAsDocker(world, "shop_web", labels);
+    }
+    await editAsDocker(world, guarded("ann"));
+    assert.match(await deployAsDocker(world, "shop_web", open), /service shop_web keeps/);
+    await world.fleet("stack rm --yes shop");
+    await deployAsDocker(world, "shop_web", open);
+    assert.deepEqual(routingIn(world, "shop_web"), guarded("ann"));
+    await editAsDocker(world, open);
+    await deployAsDocker(world, "shop_web", open);
+    assert.deepEqual(routingIn(world, "shop_web"), open);
+  }
+});
+
+Deno.test("a renamed app keeps the guards of its sites, and another's deployer gets none", async () => {
+  for (const guarded of Object.values(GUARDED)) {
+    const open = unguarded(guarded("ann"));
+    const file = labelledFile(open).replace(/labels: (.*)}}$/, "deploy: {labels: $1}}}");
+    await using world = await running(file);
+    await world.update("web", withLabels(guarded("ann")), "ann");
+    await world.fleet("stack rm --yes shop");
+    world.write({ "compose.yaml": file }, "shop-eu");
+    await world.fleet("up", { at: "shop-eu", as: "eve" });
+    assert.deepEqual(routingIn(world, "shop-eu_web"), open);
+    await world.fleet("stack rm --yes shop-eu");
+
+    assert.match(await world.fleet("up -p store"), /service store_web keeps/);
+    assert.deepEqual(routingIn(world, "store_web"), guarded("ann"));
+    await world.fleet("stack rm --yes store");
+    await deployAsDocker(world, "mall_web", open);
+    assert.deepEqual(routingIn(world, "mall_web"), guarded("ann"));
+  }
+});
+
+Deno.test("docker stack deploy gives a renamed service no open domain in place of a login", async () => {
+  const renamed = { "fleet.domain": "new.example.com:80" };
+  for (const isPruned of [false, true]) {
+    await using world = new World();
+    await deployAsDocker(world, "shop_web", { "fleet.domain": `${HOST}:80` });
+    await world.fleet(SET_LOGIN);
+    await deployAsDocker(world, "shop_blog", { "fleet.domain": "blog.example.com:80" }, "blog:1");
+    if (isPruned) await world.fleet("service rm shop_web");
+    await assert.rejects(deployAsDocker(world, "shop_app", renamed, "app:2"), OPENS);
+    await deployAsDocker(world, "shop_app", { ...renamed, "fleet.domain.logins": "" });
+  }
+  await using world = new World();
+  await deployAsDocker(world, "shop_web", { caddy: HOST });
+  await editAsDocker(world, GUARDED.Caddy("ann"));
+  await assert.rejects(deployAsDocker(world, "shop_app", { caddy: "new.example.com" }), OPENS);
+  await deployAsDocker(world, "shop_app", {
+    "caddy": "new.example.com",
+    "fleet.domain.logins": "",
+  });
+});
+
+Deno.test("docker stack deploy takes a file with a protected and an open service of one image", async () => {
+  await using world = new World();
+  await deployAsDocker(world, "shop_admin", {
+    "fleet.domain": `${HOST}:80`,
+    "fleet.domain.logins": ANN,
+  });
+  await deployAsDocker(world, "shop_web", { "fleet.domain": "open.example.com:80" });
+  assert.equal(loginsOf(world), undefined);
+});

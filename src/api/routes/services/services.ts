@@ -25,6 +25,7 @@ import {
   strictBoolean,
   versionOf,
 } from "../query.ts";
+import { type FileSpec, fileSpecOf } from "../../../model/domains/file_spec.ts";
 import { watchAccess } from "../../proxy_feature.ts";
 import { read } from "../read.ts";
 import { checkNoneHidden, withStoredValues } from "../../../model/access/restored_values.ts";
@@ -58,7 +59,7 @@ export function serviceRoutes(
     "/services",
     (c) => read(c, backend, (view) => listServices(c, view, audienceOf(c, person))),
   );
-  app.post("/services/create", (c) => createService(c, backend, engine));
+  app.post("/services/create", (c) => createService(c, backend, engine, person));
   app.get("/services/:id", (c) =>
     read(c, backend, (view) => {
       const service = serviceFor(audienceOf(c, person), lookUp(view, "service", c.req.param("id")));
@@ -67,7 +68,7 @@ export function serviceRoutes(
         : service;
       return serviceJson(shown, portForm(c));
     }));
-  app.post("/services/:id/update", (c) => updateService(c, backend, engine));
+  app.post("/services/:id/update", (c) => updateService(c, backend, engine, person));
   app.delete("/services/:id", async (c) => {
     const service = await objectOf(c, backend, "service");
     await backend.call("service.remove", { id: service.ID }, c.req.raw.signal);
@@ -99,7 +100,12 @@ function listServices(c: Context, view: View, audience: Audience) {
   }));
 }
 
-async function createService(c: Context, backend: Backend, engine: EngineFetch): Promise<Response> {
+async function createService(
+  c: Context,
+  backend: Backend,
+  engine: EngineFetch,
+  person: Person | undefined,
+): Promise<Response> {
   const auth = c.req.header("x-registry-auth");
   const sent = await specBodyOf(c, ServiceSpec, "service spec");
   const given = withAuth(await withKnownTargets(sent.body, backend, engine), auth);
@@ -110,15 +116,21 @@ async function createService(c: Context, backend: Backend, engine: EngineFetch):
     given,
     lookupLogins(backend, auth, c.req.raw.signal),
   );
-  const created = await backend.call("service.create", { spec }, c.req.raw.signal);
-  warnings.push(...sent.warnings, ...created.warnings);
+  const { notes, ...guarded } = await withKeptGuards(c, backend, spec, person);
+  const created = await backend.call("service.create", guarded, c.req.raw.signal);
+  warnings.push(...sent.warnings, ...notes, ...created.warnings);
   return c.json({
     ID: created.id,
     ...(warnings.length > 0 ? { Warnings: warnings } : {}),
   }, 201);
 }
 
-async function updateService(c: Context, backend: Backend, engine: EngineFetch): Promise<Response> {
+async function updateService(
+  c: Context,
+  backend: Backend,
+  engine: EngineFetch,
+  person: Person | undefined,
+): Promise<Response> {
   const version = versionOf(c, "service");
   const auth = c.req.header("x-registry-auth");
   const sent = await specBodyOf(c, ServiceSpec, "service spec");
@@ -142,22 +154,37 @@ async function updateService(c: Context, backend: Backend, engine: EngineFetch):
   if (isDeployment) warnings.push(...stopWarnings(next));
   const whole = withStoredValues(next, service.Spec);
   if (rollback !== "previous") checkNoneHidden(whole);
+  const { notes, ...guarded } = await withKeptGuards(c, backend, whole, person);
   const access = await watchAccess(backend, [service.Spec.Name ?? ""], c.req.raw.signal);
   const updated = await backend.call("service.update", {
     id: service.ID,
     version,
-    spec: whole,
+    ...guarded,
     registryAuthFrom: from,
     ...(rollback === "previous" ? { rollback } : {}),
     ...(order ? { order } : {}),
   }, c.req.raw.signal);
-  warnings.push(...sent.warnings, ...updated.warnings);
+  warnings.push(...sent.warnings, ...notes, ...updated.warnings);
   // An error would tell Docker's clients that nothing has changed.
   const { failure, warning } = await access.confirmChanged();
   warnings.push(...[failure, warning].filter((text) => text !== undefined));
   // If there are no warnings, an update response has `Warnings: null`, whereas a create response
   // omits the field. Docker does the same.
   return c.json({ Warnings: warnings.length > 0 ? warnings : null });
+}
+
+/**
+ * Gives a service from `docker stack deploy` the protection that its file lacks. Other commands
+ * send back a spec that they have read, and every such spec has a `Runtime`.
+ */
+async function withKeptGuards(
+  c: Context,
+  backend: Backend,
+  spec: ServiceSpec,
+  person: Person | undefined,
+): Promise<FileSpec> {
+  if (!isDockerClient(c) || spec.TaskTemplate?.Runtime) return { spec, notes: [] };
+  return (await backend.read((view) => fileSpecOf(view, spec, person), c.req.raw.signal)).value;
 }
 
 /** @throws FleetError if a parameter of an update has an unknown value */

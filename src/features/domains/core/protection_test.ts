@@ -92,13 +92,46 @@ Deno.test("services of one host keep their own protection, in any order of their
     for (const order of ["web api admin", "api admin web", "admin web api"]) {
       const cluster = world();
       deploy(cluster, "a_web", hosts.web!, ANN);
-      deploy(cluster, "a_api", hosts.api!);
+      deploy(cluster, "a_api", hosts.api!, "");
       deploy(cluster, "a_admin", hosts.admin!, BOB);
       remove(cluster, "a_web", "a_api", "a_admin");
       for (const key of order.split(" ")) deploy(cluster, `${stack}_${key}`, hosts[key]!);
       assert.deepEqual(sites(cluster), expected, `${stack}: ${order}`);
     }
   }
+});
+
+Deno.test("a path that gets a service of its own keeps the protection of its domain", () => {
+  const cluster = world();
+  deploy(cluster, "a_old", "a.org/old");
+  deploy(cluster, "a_web", "a.org,allow=private a.org/hook,allow=everybody", ANN);
+  // The second deployment reads what the first has stored.
+  for (const _ of [1, 2]) {
+    deploy(cluster, "a_old", "a.org/old");
+    deploy(cluster, "a_api", "a.org/api");
+    deploy(cluster, "a_hook", "a.org/hook/git");
+    deploy(cluster, "a_shop", "a.org/shop,allow=everybody", "");
+    assert.deepEqual(sites(cluster), {
+      "a.org": "private ann",
+      "a.org/api": "private ann",
+      "a.org/hook": "ann",
+      "a.org/hook/git": "ann",
+      "a.org/old": "",
+      "a.org/shop": "",
+    });
+  }
+});
+
+Deno.test("a rollback does not open a local name that its owner has closed again", () => {
+  const cluster = world();
+  const isOpen = (): boolean => sites(cluster)["a.lan"] === "";
+  deploy(cluster, "a_web", "a.lan,allow=everybody");
+  deploy(cluster, "a_web", "a.lan,allow=everybody b.org");
+  cluster.rollBack(idOf(cluster, "a_web"));
+  assert.ok(isOpen());
+  deploy(cluster, "a_web", "a.lan");
+  cluster.rollBack(idOf(cluster, "a_web"));
+  assert.ok(!isOpen());
 });
 
 Deno.test("an old name comes back with the service's present login", () => {

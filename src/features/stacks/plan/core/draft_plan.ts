@@ -173,7 +173,7 @@ function planFiles(
  */
 function withKeptSettings(
   view: View,
-  { stack, request, rollbackTo, takenPorts = new Map() }: PlanInput,
+  { stack, request, person, rollbackTo, takenPorts = new Map() }: PlanInput,
   specs: readonly ServiceSpec[],
   observed: ObservedStack,
 ): Protected[] {
@@ -186,7 +186,10 @@ function withKeptSettings(
   });
   const declared = declaredGuards(view, stack, request.Folder?.Path);
   if (rollbackTo) return replayedSpecs(view, stack, revealed, declared);
-  return withStackGuards(view, stack, revealed, (_, name) => declared(name));
+  return withStackGuards(view, stack, revealed, {
+    removable: (_, source) => declared(source.Name!),
+    person,
+  });
 }
 
 /** The draft for `fleet compose run`: only the service `key`, with the files that it uses. */

@@ -3,13 +3,18 @@ import type { StackPlan } from "@/src/core/stack/plan/plan.ts";
 import { undoneUpdates } from "../../project_files/core/updated_files.ts";
 import { undoneDeployments } from "../../versions/core/newer_deployments.ts";
 import { textsOf } from "../../versions/core/version_texts.ts";
+import { liftedRestrictions } from "./lifted_restrictions.ts";
 import type { CheckContext } from "./check_context.ts";
 import { appliedPlan } from "./complete_plan.ts";
 
 /** One sentence for each newer deployment, `secret update` and `config update`. */
 export function undoneWork(context: CheckContext, plan: StackPlan): string[] {
-  const { view, draft } = context;
-  return [...newerDeployments(context, plan), ...undoneUpdates(view, draft.files)];
+  const { view, draft, input } = context;
+  return [
+    ...newerDeployments(context, plan),
+    ...undoneUpdates(view, draft.files),
+    ...input.request.Run ? [] : liftedRestrictions(view, appliedPlan(plan, input.request)),
+  ];
 }
 
 function newerDeployments({ view, input, draft }: CheckContext, plan: StackPlan): string[] {

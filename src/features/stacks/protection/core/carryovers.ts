@@ -10,12 +10,18 @@ import { isOneOff } from "@/src/model/services/one_off.ts";
 import type { Service } from "@/src/model/services/service.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
-import { carriedSpec, type Carryover, carryoversOf } from "../model/carryover.ts";
+import { carriedSpec, type Carryover, carryoversOf, rowsWithSites } from "../model/carryover.ts";
 import { hasGuards } from "../model/kept_guards.ts";
 import { declaringVersions, deployedVersions } from "./declaring_versions.ts";
 import { defined } from "@/src/base/records.ts";
 import { proxiesOf } from "../../docker_config/proxies.model.ts";
-import { containerLabels, domainsOf, hasRoutes, routingLabels } from "../model/routing.ts";
+import {
+  containerLabels,
+  domainsOf,
+  hasRoutes,
+  routingLabels,
+  siteKeys,
+} from "../model/routing.ts";
 
 /** The number of rows for one stack. Beyond it, the oldest rows are removed. */
 const MAX_CARRYOVERS = 1_000;
@@ -29,11 +35,12 @@ type Routes = Pick<Carryover, "Labels" | "ContainerLabels" | "IsWithdrawn">;
 const NO_ROUTES: Routes = { Labels: {}, ContainerLabels: {}, IsWithdrawn: false };
 
 /** Stores the row of a service that is about to be removed. */
-export function carryOverRemoved(tx: Transaction, { Spec: spec }: Service): void {
+export function carryOverRemoved(tx: Transaction, service: Service): void {
+  const { Spec: spec } = service;
   const Stack = stackOf(spec);
   if (!Stack) return;
   const routes = protectedRoutes(tx, spec);
-  const declared = routes === NO_ROUTES ? {} : { Declared: declaredLabels(tx, Stack, spec.Name!) };
+  const declared = routes === NO_ROUTES ? {} : { Declared: declaredLabels(tx, Stack, service) };
   put(tx, { ID: spec.Name!, Stack, ...routes, ...declared, Proxies: proxiesOf(spec) });
 }
 
@@ -68,12 +75,13 @@ const stackOf = (spec: ServiceSpec): string | undefined =>
 function declaredLabels(
   view: View,
   stack: string,
-  service: string,
+  { Spec, FileLabels }: Service,
 ): NonNullable<Carryover["Declared"]> {
   const history = deployedVersions(view, stack);
   const Folder = history[0]?.Folder?.Path;
-  const Labels = declaringVersions(history, service, Folder)
-    .map((version) => version.Protection?.[service] ?? {});
+  const ofVersions = declaringVersions(history, Spec.Name!, Folder)
+    .map((version) => version.Protection?.[Spec.Name!] ?? {});
+  const Labels = FileLabels ? [...ofVersions, routingLabels(FileLabels)] : ofVersions;
   return { ...defined({ Folder }), Labels };
 }
 
@@ -87,6 +95,9 @@ function removeContinuedRows(tx: Transaction, stack: string, spec: ServiceSpec):
     const isTaken = domainsOf(carriedSpec(row)).some((domain) => names.has(domainName(domain)));
     if (row.ID === spec.Name || isTaken) tx.remove("carryover", row.ID);
   }
+  // A deployer of another app gets no guards from such a row, and must not end it either.
+  if (!hasGuards(spec)) return;
+  for (const { ID } of rowsWithSites(tx, stack, siteKeys(spec, stack))) tx.remove("carryover", ID);
 }
 
 /**

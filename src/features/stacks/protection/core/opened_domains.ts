@@ -15,10 +15,7 @@ import { servicesOf } from "../../records/core/stack_services.ts";
 import { currentVersion } from "../../versions/core/history.ts";
 import { lastRoutes } from "../model/carryover.ts";
 import { hasGuards } from "../model/kept_guards.ts";
-import { containerLabels, domainsOf, hasRoutes } from "../model/routing.ts";
-
-/** The labels in which Caddy and Traefik find the names of a site. */
-const SITE_LABEL = /^(caddy(_\d+)?|traefik\.(frontend|(http|tcp)\.routers\.[^.]+)\.rule)$/i;
+import { domainsOf, hasRoutes, sitesOf } from "../model/routing.ts";
 
 interface NewServices {
   /** All services of the new file, with the guards that they keep. */
@@ -30,11 +27,13 @@ interface NewServices {
 /**
  * A sentence for the person, if the deployment drops a protected service, and also opens a new
  * domain without protection. Undefined if the deployment needs no consent.
+ * @param mayEnd tells by its name whether a service that `inFile` lacks can be a dropped one
  */
 export function openedDomains(
   view: View,
   stack: string,
   services: NewServices,
+  mayEnd: (service: string) => boolean = () => true,
 ): string | undefined {
   const running = servicesOf(view, stack).map(({ Spec }) => Spec);
   const openBefore = new Set(running.flatMap(sitesOf));
@@ -42,7 +41,7 @@ export function openedDomains(
     .filter((name) => !openBefore.has(name));
   if (opened.length === 0) return undefined;
   const ended = protectedServices(view, stack)
-    .filter((last) => isPartOfApp(view, stack, last.name))
+    .filter((last) => isPartOfApp(view, stack, last.name) && mayEnd(last.name))
     .filter((last) => !services.inFile.some((next) => continues(next, last)));
   if (ended.length === 0) return undefined;
   const owners = [...new Set(ended.map(({ name }) => name))].join(" and ");
@@ -104,11 +103,4 @@ function newOpenDomains(view: View, spec: ServiceSpec): string[] {
       .map(domainName).filter((name) => !view.get("protection", name));
   }
   return sitesOf(spec);
-}
-
-/** The sites in the labels for a proxy other than fleet's. */
-function sitesOf(spec: ServiceSpec): string[] {
-  return Object.entries({ ...containerLabels(spec), ...spec.Labels })
-    .filter(([label]) => SITE_LABEL.test(label))
-    .map(([, site]) => site);
 }

@@ -3,7 +3,7 @@ import { bool, type Infer, labels, list, obj, opt, str } from "@/src/model/json.
 import { metaFields } from "@/src/model/meta.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
-import { hasRoutes } from "./routing.ts";
+import { hasRoutes, siteKeys } from "./routing.ts";
 
 /** A row's id is the service's name. */
 export const Carryover = obj({
@@ -60,6 +60,14 @@ export function declaredBeforeRemoval(
 
 export const carryoversOf = (view: View, stack: string): Carryover[] =>
   [...view.all("carryover")].filter(({ Stack }) => Stack === stack);
+
+/** The rows of other stacks' removed services that had one of these sites; see `siteKeys`. */
+export function rowsWithSites(view: View, stack: string, keys: readonly string[]): Carryover[] {
+  if (keys.length === 0) return [];
+  return [...view.all("carryover")].filter((row) =>
+    row.Stack !== stack && siteKeys(carriedSpec(row), row.Stack).some((key) => keys.includes(key))
+  );
+}
 
 /** The present or last routes of each service of the stack, also of removed ones, by its name. */
 export function lastRoutes(view: View, stack: string): Map<string, LastRoutes> {
