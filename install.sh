@@ -27,6 +27,7 @@ OPENRC=/etc/init.d/fleet
 KEYFILE=/etc/fleet/release.pem
 GROUP=fleet
 ENGINE_SOCKET=/var/run/docker.sock
+MODULES=/sys/module
 SNAP_DOCKER=/snap/bin/docker
 ENGINE_REPO=/etc/yum.repos.d/docker-ce.repo
 SUDOERS=/etc/sudoers
@@ -489,6 +490,15 @@ tools() {
   fi
   [ -z "$failed" ] ||
     warn "could not install ${failed# }: install them by hand; \"fleet doctor\" says what does not work without them"
+}
+
+# Linux has had WireGuard since 5.6, but the kernels of some NAS and virtual servers lack it.
+userspace_wireguard() {
+  if have wireguard-go || [ -d "$MODULES/wireguard" ]; then return 0; fi
+  if PATH=$PATH:/usr/sbin:/sbin modprobe -n -q wireguard 2>/dev/null; then return 0; fi
+  say "Installing wireguard-go, because this kernel lacks WireGuard."
+  install_packages wireguard-go ||
+    warn "could not install wireguard-go: install it by hand before this machine joins others over a public network"
 }
 
 # ---- Docker Engine ------------------------------------------------------------------------------
@@ -1007,6 +1017,7 @@ main() {
   say "System: $distribution, $arch, service manager: $init, packages: $packager."
   check_engine
   tools
+  userspace_wireguard
   docker_engine
   wait_for_engine
   group

@@ -118,3 +118,13 @@ Deno.test("install.sh fails if the service's agent does not answer", async () =>
     await Deno.remove(folder, { recursive: true });
   }
 });
+
+Deno.test("install.sh installs wireguard-go only for a kernel without WireGuard", async () => {
+  const installed = async (modprobe: string): Promise<string> => {
+    const script = `have() { false; }; modprobe() { ${modprobe}; }; dnf() { echo "$*"; }
+packager=dnf MODULES=/nonexistent; userspace_wireguard`;
+    return (await withFunctions(script)).stdout;
+  };
+  assert.match(await installed("false"), /^install -y -q wireguard-go$/m);
+  assert.equal(await installed("true"), "");
+});

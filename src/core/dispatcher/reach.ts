@@ -264,7 +264,9 @@ function hasSameAddress(before: Node, after: Node): boolean {
 }
 
 function hasSameCuts(before: Node, after: Node): boolean {
-  return before.MayUseClear === after.MayUseClear && before.Tunnel?.Addr === after.Tunnel?.Addr &&
+  return before.MayUseClear === after.MayUseClear &&
+    before.KeepsPrivatePaths === after.KeepsPrivatePaths &&
+    before.Tunnel?.Addr === after.Tunnel?.Addr &&
     webContainerOf(before) === webContainerOf(after);
 }
 

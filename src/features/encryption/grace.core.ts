@@ -7,7 +7,7 @@ import type { Node } from "@/src/model/nodes/node.ts";
 import { ingressNetwork } from "@/src/model/relations.ts";
 import { hasOtherVersion } from "@/src/model/upgrade/gate.ts";
 import type { View } from "@/src/model/view.ts";
-import { needsTunnel } from "./need.core.ts";
+import { needsTunnel, proxiedNetworks } from "./need.core.ts";
 
 /** An upgraded node that cannot encrypt keeps its clear paths for this long. */
 export const GRACE_MS = 5 * 60_000;
@@ -32,4 +32,17 @@ export function canEncrypt(view: View, node: Node): boolean {
     ingressNetwork(view)?.Gateways?.[node.ID] !== undefined;
   if (needsReceiver && !node.Description?.Receiver?.Runs) return false;
   return tunnelAddressOf(node) !== undefined || !needsTunnel(view);
+}
+
+/** The node after its grace. An own proxy that has worked at home must not lose its apps. */
+export function afterGrace(view: View, { MayUseClear: _, ...node }: Node): Node {
+  const lacksTunnel = tunnelAddressOf(node) === undefined && proxiedNetworks(view).length > 0;
+  return lacksTunnel ? { ...node, KeepsPrivatePaths: true } : node;
+}
+
+/** The nodes that have kept their private paths, without that exception once they need none. */
+export function withoutKeptPaths(view: View): Node[] {
+  return [...view.all("node")]
+    .filter((node) => node.KeepsPrivatePaths && tunnelAddressOf(node) !== undefined)
+    .map(({ KeepsPrivatePaths: _, ...node }) => node);
 }

@@ -9,6 +9,8 @@ import { clusterOf, type View } from "@/src/model/view.ts";
 import { liveNodes, proxiedNetworks, publicEnds } from "./need.core.ts";
 
 const TURN_ON = "fleet network wireguard on";
+const UNTIL_BLOCKED =
+  "five minutes after the nodes' upgrade; then fleet blocks this, unless WireGuard works";
 const MAX_NAMED = 5;
 
 export function* problems(view: View): Iterable<Problem> {
@@ -24,7 +26,7 @@ export function* problems(view: View): Iterable<Problem> {
     const isClosed = others.some((other) => isCut(view, node, other, false));
     const traffic = `its containers' traffic with ${namesOf(others)} would cross a public network`;
     yield {
-      ...problemOf(view, traffic, isClosed),
+      ...problemOf(view, traffic, isClosed, UNTIL_BLOCKED),
       Subject: nodeName(node),
       Page: `#/node/${node.ID}`,
     };
@@ -36,11 +38,20 @@ export function* problems(view: View): Iterable<Problem> {
     if (!first || others.every((other) => shareTunnel(first, other))) continue;
     const isClosed = others.some((other) => isCut(view, first, other, true));
     const traffic = `HTTPS requests to ${proxy} would pass between ${namesOf(members)}`;
-    yield { ...problemOf(view, traffic, isClosed), Subject: `network ${network.Spec.Name}` };
+    yield {
+      ...problemOf(view, traffic, isClosed, "WireGuard works"),
+      Subject: `network ${network.Spec.Name}`,
+    };
   }
 }
 
-function problemOf(view: View, traffic: string, isClosed: boolean): Omit<Problem, "Subject"> {
+/** @param until the end of the traffic in clear, if it is not blocked */
+function problemOf(
+  view: View,
+  traffic: string,
+  isClosed: boolean,
+  until: string,
+): Omit<Problem, "Subject"> {
   const common = { Kind: "path-unencrypted", WayOut: wayOut(view) };
   if (isClosed) {
     const Sentence = `${traffic} in clear, so fleet blocks this until WireGuard works`;
@@ -50,9 +61,7 @@ function problemOf(view: View, traffic: string, isClosed: boolean): Omit<Problem
     ...common,
     Severity: "warning",
     Title: "Traffic between machines is not encrypted",
-    Sentence: `${
-      traffic.replace("would ", "may still ")
-    } in clear, until five minutes after the nodes' upgrade; then fleet blocks this, unless WireGuard works`,
+    Sentence: `${traffic.replace("would ", "may still ")} in clear, until ${until}`,
   };
 }
 

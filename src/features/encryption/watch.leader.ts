@@ -6,7 +6,7 @@ import { callNode } from "@/src/model/calls/call_node.ts";
 import { MACHINE_CALLS } from "@/src/model/calls/kernel_calls.ts";
 import { clusterOf } from "@/src/model/view.ts";
 import type { Leader } from "@/src/roles/manager/cluster_work.ts";
-import { canEncrypt, GRACE_MS, nodesInGrace } from "./grace.core.ts";
+import { afterGrace, canEncrypt, GRACE_MS, nodesInGrace, withoutKeptPaths } from "./grace.core.ts";
 import { liveNodes, mayCarry, needsTunnel, type TunnelEnds } from "./need.core.ts";
 
 /** The shortest time between two passes. */
@@ -119,10 +119,12 @@ export class EncryptionWatch {
       if (ageMs < SETTLE_MS || (ageMs < GRACE_MS && !canEncrypt(store, node))) continue;
       await writer.write((tx) => {
         const stored = tx.get("node", node.ID);
-        if (!stored) return;
-        const { MayUseClear: _, ...strict } = stored;
-        tx.update("node", strict);
+        if (stored) tx.update("node", afterGrace(tx, stored));
       }, signal);
     }
+    if (withoutKeptPaths(store).length === 0) return;
+    await writer.write((tx) => {
+      for (const node of withoutKeptPaths(tx)) tx.update("node", node);
+    }, signal);
   }
 }

@@ -77,5 +77,6 @@ export function ownProxyOn(view: View, network: Network): string | undefined {
 /** Whether no frame of an unencrypted network may pass between the two nodes. */
 export function isCut(view: View, a: Node, b: Node, hasOwnProxy: boolean): boolean {
   if (shareTunnel(a, b) || mayUseClear(view, a) || mayUseClear(view, b)) return false;
-  return hasOwnProxy || isPublicPath(view, a, b);
+  const isKept = a.KeepsPrivatePaths && b.KeepsPrivatePaths;
+  return (hasOwnProxy && !isKept) || isPublicPath(view, a, b);
 }

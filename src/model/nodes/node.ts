@@ -181,6 +181,8 @@ export const Node = obj({
   Tunnel: opt(TunnelSeat),
   /** Internal: the node was in the cluster before its traffic was encrypted, and has yet to set up its encryption. */
   MayUseClear: opt(bool),
+  /** Internal: an own proxy's traffic between such nodes stays in clear until WireGuard works. */
+  KeepsPrivatePaths: opt(bool),
   /** Internal: address of a manager's raft listener (`host:port`). */
   ManagerAddr: opt(str),
   /** Internal: start of the certificate's validity, if it is known. */

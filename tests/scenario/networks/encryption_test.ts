@@ -7,6 +7,7 @@ import { desiredState } from "@/src/core/network/desired.ts";
 import { foreignFrames } from "@/src/core/network/nftables/foreign_frames.ts";
 import { applyToPicture, EMPTY_PICTURE } from "@/src/core/network/picture.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
+import { isCut } from "@/src/model/networks/clear_paths.ts";
 import { GRACE_MS } from "@/src/features/encryption/grace.core.ts";
 import { mayCarry, needsTunnel } from "@/src/features/encryption/need.core.ts";
 import { problems } from "@/src/features/encryption/problems.core.ts";
@@ -196,4 +197,25 @@ Deno.test("an upgrade cuts no path until five minutes after both of its nodes ha
   await world.clock.advance(30_000);
   assert.deepEqual(world.sendsTo("home"), []);
   assert.match(world.problems().join(), /^error rented/);
+});
+
+Deno.test("an upgrade never cuts off a home's own proxy, although WireGuard does not work", async () => {
+  const world = new World({ home: HOME, nas: NAS });
+  world.addOnNetwork("caddy", 443);
+  world.addOnNetwork("wiki");
+  setFormats(world, { cluster: 7 });
+  migrate(world);
+  await using _ = world.lead();
+  await world.clock.advance(3 * GRACE_MS);
+  assert.deepEqual([world.sendsTo("home"), world.sendsTo("nas")], [[NAS.Addr], [HOME.Addr]]);
+  assert.match(world.problems().join(), /^warning network net: open UDP port 4788/);
+
+  // The exception ends with the first success, and holds for no other path.
+  const cutAt = (id: string) =>
+    isCut(world.store, world.store.get("node", "home")!, world.store.get("node", id)!, true);
+  world.addNode("new", { Description: { Overlay: { Addr: "192.168.1.4" } } });
+  assert.deepEqual([cutAt("nas"), cutAt("new")], [false, true]);
+  world.enterTunnel("nas", "198.19.0.2");
+  await world.clock.advance(10_000);
+  assert.equal(world.store.get("node", "nas")!.KeepsPrivatePaths, undefined);
 });
