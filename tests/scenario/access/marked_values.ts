@@ -10,6 +10,8 @@ import { fleetRoutes } from "@/src/api/routes/fleet_routes.ts";
 import { createUi } from "@/src/api/ui/app.ts";
 import { type UiRole, UiSessions } from "@/src/api/ui/sessions.ts";
 import { answerConnection } from "@/src/base/http/answer.ts";
+import { Group } from "@/src/base/group.ts";
+import { silentLogger } from "@/src/base/log.ts";
 import { auditRefusal } from "@/src/core/control/audit.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";
 import { STACK_LABEL } from "@/src/core/stack/naming.ts";
@@ -18,6 +20,7 @@ import { logins } from "@/src/features/accounts/handlers/log_in.ts";
 import { newsOf } from "@/src/features/history/core/news.ts";
 import { record } from "@/src/features/history/core/record.ts";
 import type { News } from "@/src/features/history/model/happening.ts";
+import { Notifier } from "@/src/features/notifications/notifier.leader.ts";
 import { schemasOf, tablesIn } from "@/src/model/objects.ts";
 import type { StackProject } from "@/src/model/stacks/stack_project.ts";
 import { FEATURES } from "@/src/wiring/features.ts";
@@ -38,6 +41,7 @@ export const ACCOUNTS = {
 export type Account = keyof typeof ACCOUNTS;
 
 const ROUTES = fleetRoutes(FEATURES);
+const ALERTS_MS = 10 * 60_000;
 const PASSWORD = "four random words";
 const DIGEST = `sha256:${"a".repeat(64)}`;
 const ENGINE_PATH = /^(\/v1\.\d+)?\/(containers|images|distribution|volumes)\b/;
@@ -220,6 +224,30 @@ export class MarkedCluster implements AsyncDisposable {
     return this.#withoutWaiting((request) => this.ui.fetch(new Request(request, { headers })));
   }
 
+  /** Lets every task fail, and returns all that the leader then sends to a webhook. */
+  async alerts(): Promise<string> {
+    const { store, write } = this.cli.api;
+    await this.#post("/fleet/channels", { Name: "a", Kind: "webhook", URL: "https://a.example" });
+    write(failTasks);
+    const sent: string[] = [];
+    const group = new Group();
+    const clock = new ManualClock(Date.now());
+    new Notifier({
+      group,
+      store,
+      clock,
+      writer: { write: (change: never) => Promise.resolve(write(change)) } as never,
+      logger: silentLogger,
+      nodeId: "node1",
+      ask: () => Promise.reject(new Error("the node has no log")),
+      managers: () => ({ managers: [{ nodeId: "node1", reachable: true }] }) as never,
+      send: (_spec, message) => Promise.resolve(void sent.push(JSON.stringify(message))),
+    }).start();
+    await clock.advance(ALERTS_MS);
+    await group.stop();
+    return sent.join("\n");
+  }
+
   /** Takes back what a request or a command has changed. */
   reset(): void {
     const { store, write } = this.cli.api;
@@ -348,6 +376,13 @@ function addHookOutput(tx: Transaction): void {
     const owner = task.ServiceAnnotations?.Labels?.[STACK_LABEL] ?? "lone";
     const HookOutput = { post_start: `zq${owner}hookoutput` };
     tx.update("task", { ...task, Status: { ...task.Status, HookOutput } });
+  }
+}
+
+function failTasks(tx: Transaction): void {
+  for (const task of [...tx.all("task")]) {
+    const Status = { ...task.Status, State: "failed", Err: "post_start failed" } as const;
+    tx.update("task", { ...task, Status });
   }
 }
 

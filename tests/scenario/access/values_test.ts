@@ -20,6 +20,7 @@ import {
   projectOf,
   shopFolder,
 } from "./marked_values.ts";
+import { pathOf, QUERY } from "./route_paths.ts";
 
 /** The routes whose purpose is to show a spec, a file or a container. */
 const ROUTES_WITH_VALUES = [
@@ -69,9 +70,6 @@ interface Found {
   readonly marker: string;
 }
 
-/** Asks for all that a route can tell. Each route ignores the parameters of the others. */
-const QUERY = "?since=0&until=9999999999&stdout=1&stderr=1&verbose=1&all=1&status=1&details=1";
-
 /** The names or ids that fit a route, by the word before its first parameter. */
 function references({ cli: { api: { store } } }: MarkedCluster, route: string): string[] {
   const kind = /(\w+?)s?\/:/.exec(route)?.[1];
@@ -83,11 +81,9 @@ function references({ cli: { api: { store } } }: MarkedCluster, route: string): 
 }
 
 function pathsOf(cluster: MarkedCluster, route: string): string[] {
-  if (route.includes(":version")) {
-    return ["1", "3"].flatMap((n) => pathsOf(cluster, route.replace(/:version(\{.*\})?/, n)));
-  }
   if (!route.includes(":")) return [route];
-  return references(cluster, route).map((one) => route.replace(/:\w+(\{[^/]*\})?/g, one));
+  const versions = route.includes(":version") ? ["1", "3"] : ["1"];
+  return versions.flatMap((n) => references(cluster, route).map((one) => pathOf(route, one, n)));
 }
 
 /** A request that plans a new version. Other routes take it for one without fields. */
@@ -157,6 +153,12 @@ test("the page gets no more than its account, and never a marked variable", asyn
     const seesOwn = found.some(({ marker }) => marker === "zqshopvariable");
     assert.equal(seesOwn, mayRead(account, "zqshopvariable"), user);
   }
+});
+
+test("a sent alert has no value", async (cluster) => {
+  const sent = await cluster.alerts();
+  for (const app of ["shop", "bank", "lone"]) assert.ok(sent.includes(app), sent);
+  assert.deepEqual(markersIn(sent), []);
 });
 
 /** The names for a command's first argument, by a word of the command or of that argument. */

@@ -562,3 +562,20 @@ Deno.test("a new age key gives only the failed stacks one more try", async () =>
   assert.deepEqual(taken(), ["a c1"]);
   await stop();
 });
+
+Deno.test("a commit's status names stacks, and has no text of a deployment or a plan", async () => {
+  for (const Approve of [false, true]) {
+    const { clock, server, results, reports, lead, state } = await world({
+      Report: "gitea",
+      Approve,
+    });
+    results.set("a", () => Promise.resolve("PASSWORD=zqvalue"));
+    server.plans.set("a", () => Promise.reject(new FleetError("invalid", "PASSWORD=zqvalue")));
+    const stop = lead();
+    await clock.settle();
+    assert.match(state().join(), /zqvalue/);
+    assert.match(reports.join(), /failure: failed: a/);
+    assert.doesNotMatch(reports.join(), /zqvalue/);
+    await stop();
+  }
+});
