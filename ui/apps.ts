@@ -8,6 +8,7 @@ import type { AppStatus } from "@/src/features/stacks/status/app_status.model.ts
 import { type Finding, withResult } from "@/src/features/stacks/records/model/finding.ts";
 import type { ServiceUpdates } from "@/src/features/updates/newer_images/model/outdated.ts";
 import type { ListedVolume } from "@/src/features/volumes/inventory/volume_list.model.ts";
+import type { ClosedPorts } from "@/src/model/ports/public_ports.ts";
 import { portUrl } from "@/src/model/ports/port_url.ts";
 import { hasOutage, isAboutApp, STATE_WORDS } from "@/src/model/app_words.ts";
 import type { AppState, AppVerdict } from "@/src/model/app_verdict.ts";
@@ -218,26 +219,36 @@ export function answeringNodes(
 
 /**
  * The domains of services, then their ports, at a floating address if one leads to them. Otherwise
- * ports on this manager get the page's own host, because a node's address may be private.
+ * ports on this manager get the page's own host, because a node's address may be private. An
+ * address at which a service is closed is left out.
  */
 export function appAddresses(
   store: Store,
   services: readonly ServiceRow[],
   pageHost: string,
-  floating: readonly ListedFloating[],
+  { floating, closed }: {
+    readonly floating: readonly ListedFloating[];
+    readonly closed: readonly ClosedPorts[];
+  },
 ): string[] {
   const self = store.cluster?.self ?? "";
   const isMeshed = meshOf(store.tables.node.get(self)?.labels) !== "local";
   const forwarding = floating.flatMap(({ Holders }) => Holders).map(({ ID }) => ID)
     .filter((id) => meshOf(store.tables.node.get(id)?.labels) !== "local");
-  const hostOf = (node: string) =>
-    node === self && !isLocal(pageHost)
-      ? pageHost.replace(/^\[|\]$/g, "")
-      : addressOf(store.tables.node.get(node));
+  const ownHost = isLocal(pageHost) ? [] : [pageHost.replace(/^\[|\]$/g, "")];
+  /** One address of the node at which the service answers, or none. */
+  const openHosts = (service: string, node: string): string[] => {
+    const place = closed.find(({ ServiceID, NodeID }) => ServiceID === service && NodeID === node);
+    // A name can stand for a closed address.
+    const isOpen = (host: string): boolean =>
+      !place || /^[\d.]+$|:/.test(host) && !place.Addresses.includes(host);
+    const hosts = [...node === self ? ownHost : [], addressOf(store.tables.node.get(node))];
+    return hosts.filter(isOpen).slice(0, 1);
+  };
   const ports = services.flatMap(({ id, published }) =>
     published.flatMap((port) => {
       const at = (node: string, real = port) =>
-        (port.hosts ?? [hostOf(node)]).map((host) => portUrl(host, real));
+        (port.hosts ?? openHosts(id, node)).map((host) => portUrl(host, real));
       const tasks = (store.tasksByService.get(id) ?? [])
         .filter(({ state, desired }) => state === "running" && desired === "running");
       const isForwarded = port.PublishMode !== "host" && !port.local;
@@ -245,7 +256,8 @@ export function appAddresses(
       const answering = isForwarded ? [...running, ...forwarding] : running;
       const address = floatingAddressFor(floating, { running, answering });
       if (address && port.PublishedPort && !port.hosts) return [portUrl(address, port)];
-      if (isForwarded && isMeshed) return port.PublishedPort ? at(self) : [];
+      const isHere = isForwarded && isMeshed && at(self).length > 0;
+      if (isHere) return port.PublishedPort ? at(self) : [];
       return tasks
         .flatMap(({ node, ports = [] }) =>
           port.PublishedPort

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import type { ListedJob } from "@/src/features/jobs/listed_job.model.ts";
 import {
   answeringNodes,
+  appAddresses,
   appState,
   backupState,
   findingsState,
@@ -9,6 +10,7 @@ import {
   stateWithoutServices,
   withJobs,
 } from "./apps.ts";
+import type { ClosedPorts } from "@/src/model/ports/public_ports.ts";
 import { type State, state } from "./states.ts";
 import type { AppState, AppVerdict } from "@/src/model/app_verdict.ts";
 
@@ -86,4 +88,18 @@ Deno.test("a closed machine answers only for its own tasks, and one at home in i
   assert.equal(on("home", false), "home (inner),spare (outer)");
   assert.equal(on("rented", false), "rented (outer),home (inner),spare (outer)");
   assert.equal(on("home", true), "home (inner)");
+});
+
+Deno.test("a port that is closed at this manager's public address links to the app's machine", () => {
+  const node = new Map([["rented", { addr: "203.0.113.5" }], ["home", { addr: "192.168.1.2" }]]);
+  const tasksByService = new Map([["s", [{ node: "home", state: "running", desired: "running" }]]]);
+  const store = { cluster: { self: "rented" }, tables: { node }, tasksByService } as never;
+  const services = [{ id: "s", urls: [], published: [{ PublishedPort: 8080, TargetPort: 80 }] }];
+  const linksAt = (host: string, closed: ClosedPorts[]): string[] =>
+    appAddresses(store, services as never, host, { floating: [], closed });
+  assert.deepEqual(linksAt("203.0.113.5", []), ["http://203.0.113.5:8080"]);
+  const closed = [{ ServiceID: "s", NodeID: "rented", Addresses: ["203.0.113.5"] }];
+  for (const host of ["203.0.113.5", "fleet.example.com", "127.0.0.1"]) {
+    assert.deepEqual(linksAt(host, closed), ["http://192.168.1.2:8080"]);
+  }
 });

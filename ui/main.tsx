@@ -28,6 +28,7 @@ import type { ProblemList } from "@/src/model/problem.ts";
 import { clusterState } from "./attention.ts";
 import type { ListedJob } from "@/src/features/jobs/listed_job.model.ts";
 import { KnownJobs } from "./jobs.ts";
+import { KnownClosedPorts, useLoadedClosedPorts } from "./closed_ports.ts";
 import { KnownFloating, useLoadedFloating } from "./floating.ts";
 import { KnownProblems } from "./problems.ts";
 import { Icon } from "./parts/icon.tsx";
@@ -99,7 +100,7 @@ function Shell() {
   const current = BELONGS[page] ?? page;
   const [isMenuOpen, setMenuOpen] = useState(false);
   const isOver = link.kind === "expired";
-  const { floating, problems, stacks, jobs } = useSharedData(route, isOver);
+  const { closed, floating, problems, stacks, jobs } = useSharedData(route, isOver);
   useEffect(() => {
     store.start();
     return () => store.stop();
@@ -139,7 +140,9 @@ function Shell() {
   return (
     <KeptStacks.Provider value={kept}>
       <KnownJobs.Provider value={running}>
-        <KnownFloating.Provider value={floating}>{shell}</KnownFloating.Provider>
+        <KnownFloating.Provider value={floating}>
+          <KnownClosedPorts.Provider value={closed}>{shell}</KnownClosedPorts.Provider>
+        </KnownFloating.Provider>
       </KnownJobs.Provider>
     </KeptStacks.Provider>
   );
@@ -149,6 +152,8 @@ function Shell() {
 function useSharedData(route: readonly string[], isOver: boolean) {
   const page = route[0] ?? "";
   const floating = useLoadedFloating(isOver);
+  const mayBeClosed = !isOver && store.list("node").some(({ isPublic }) => isPublic);
+  const closed = useLoadedClosedPorts(mayBeClosed ? stacksKey(store) : undefined);
   const problems = useLoaded<ProblemList>(
     `${page} ${isOver}`,
     async (signal) =>
@@ -164,7 +169,7 @@ function useSharedData(route: readonly string[], isOver: boolean) {
     async (signal) => isOver ? [] : await getJson("/api/fleet/jobs", signal),
     JOBS_EVERY_MS,
   );
-  return { floating, problems, stacks, jobs };
+  return { closed, floating, problems, stacks, jobs };
 }
 
 function usePreloadedPages(kind: typeof store.link.kind): void {

@@ -6,6 +6,14 @@ interface Flags {
   readonly quiet?: boolean;
 }
 
+interface Link {
+  readonly URL: string;
+  readonly DirectURL?: string;
+  /** The public address of the manager, if the dashboard is closed there. */
+  readonly ClosedAt?: string;
+  readonly SecondsLeft: number;
+}
+
 export const verb = defineVerb({
   define: (command) =>
     addJsonFlag(command)
@@ -19,7 +27,7 @@ export async function printLink(
   { client, print }: VerbContext,
   { readOnly, quiet, format }: Flags & JsonFlag,
 ): Promise<void> {
-  const link = await client.post<{ URL: string; DirectURL?: string; SecondsLeft: number }>(
+  const link = await client.post<Link>(
     "/fleet/ui/links",
     {
       body: { Role: readOnly ? "read-only" : "operator" },
@@ -29,6 +37,11 @@ export async function printLink(
   print(link.URL);
   if (quiet) return;
   if (link.DirectURL) print(`or, without the domain: ${link.DirectURL}`);
+  if (link.ClosedAt) {
+    const { port } = new URL(link.DirectURL ?? link.URL);
+    const tunnel = `ssh -L ${port}:127.0.0.1:${port} ${link.ClosedAt}`;
+    print(`\nThe dashboard is closed at this machine's public address. Reach it with: ${tunnel}`);
+  }
   const what = readOnly ? "view the cluster" : "view and change the cluster";
   const minutes = link.SecondsLeft / 60;
   print(`\nAnyone with this link can ${what}. It works once, within ${minutes} minutes.`);

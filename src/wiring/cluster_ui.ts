@@ -5,6 +5,7 @@ import { formatHostPort } from "../base/addresses.ts";
 import { FleetError, messageOf } from "../base/errors.ts";
 import { dashboardOf, dashboardUrl, type ServedDashboard } from "../model/cluster/dashboard.ts";
 import { DASHBOARD_CALLS } from "../model/calls/kernel_calls.ts";
+import { closedDashboardHost } from "../model/ports/public_ports.ts";
 import type { View } from "../model/view.ts";
 import { type NodeCalls, serveCalls } from "../roles/exchange/node_calls.ts";
 import type { openUi } from "./ui.ts";
@@ -55,9 +56,17 @@ export class ClusterUi {
   get links(): UiLinks | undefined {
     if (!this.#ui || !this.#listener) return undefined;
     const { sessions } = this.#ui;
-    const url = dashboardUrl(this.#parts.backend.localState().nodeAddr, this.#listener.port);
-    const domain = this.#settings()?.Domain;
-    return { url, domain, create: (...login) => `${url}/#link=${sessions.createLink(...login)}` };
+    const { nodeId, nodeAddr } = this.#parts.backend.localState();
+    const view = this.#parts.view();
+    const node = view?.get("node", nodeId);
+    const closedAt = view && node && closedDashboardHost(view, node);
+    const url = dashboardUrl(closedAt ? "127.0.0.1" : nodeAddr, this.#listener.port);
+    return {
+      url,
+      closedAt,
+      domain: this.#settings()?.Domain,
+      create: (...login) => `${url}/#link=${sessions.createLink(...login)}`,
+    };
   }
 
   readonly calls: NodeCalls = serveCalls(DASHBOARD_CALLS, {

@@ -21,10 +21,11 @@ Deno.test("the dashboard waits for its port, and keeps its sessions over a renew
   const faults = new Faults(clock);
   const sessions = new UiSessions(clock, new SeededRandom(1));
   const endless = () => new ReadableStream({ start: (out) => out.enqueue(new Uint8Array(1)) });
+  let nodeAddr = "127.0.0.1";
   const ui = new ClusterUi({
     backend: {
       watch: (listener) => cluster.store.onApply(listener),
-      localState: () => ({ nodeId: "m", nodeAddr: "127.0.0.1" }) as LocalState,
+      localState: () => ({ nodeId: "m", nodeAddr }) as LocalState,
     },
     open: () =>
       Promise.resolve({
@@ -62,6 +63,14 @@ Deno.test("the dashboard waits for its port, and keeps its sessions over a renew
   await (await fetch(ui.links!.url, { client: second } as RequestInit)).body!.cancel();
   assert.ok(sessions.find(id));
   await stream.body!.cancel().catch(() => {});
+
+  // The manager turns out to be a rented server of a cluster that began at home.
+  const Description = { Overlay: { InternetAddrs: ["203.0.113.5"] } };
+  cluster.addNode("m", { ManagerAddr: "203.0.113.5:2377", Description });
+  const Founder = { NodeID: "home", IsPublic: false };
+  cluster.write((tx) => tx.update("cluster", { ...tx.get("cluster", "c")!, Founder }));
+  nodeAddr = "203.0.113.5";
+  assert.deepEqual([ui.links!.url, ui.links!.closedAt], [`https://127.0.0.1:${Port}`, nodeAddr]);
 
   cluster.perform("dashboard.disable", {});
   await ui.sync();

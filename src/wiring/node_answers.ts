@@ -206,7 +206,9 @@ function dashboardLink(
   links: UiLinks | undefined,
   { role, user, account: id, session, ...continued }: Infer<typeof KERNEL_CALLS.dashboard.args>,
 ): string {
-  if (!links) throw new FleetError("unavailable", "this node serves no dashboard");
+  if (!links || links.closedAt) {
+    throw new FleetError("unavailable", "this node serves no dashboard to other machines");
+  }
   if (role === "account") return links.create("read-only", user, continued, { id, session });
   if (role !== "operator" && role !== "read-only") return links.url;
   return links.create(role, user, continued);

@@ -22,6 +22,8 @@ import {
   listApps,
   withoutScheme,
 } from "../apps.ts";
+import { useContext } from "preact/hooks";
+import { KnownClosedPorts } from "../closed_ports.ts";
 import { useFloating } from "../floating.ts";
 import { ago } from "../format.ts";
 import { useLoaded } from "../hooks.ts";
@@ -76,7 +78,10 @@ export function JobLines({ of }: { of: App["jobs"] }) {
 }
 
 export function Addresses({ of, most = 12 }: { of: readonly ServiceRow[]; most?: number }) {
-  const all = appAddresses(store, of, location.hostname, useFloating());
+  const all = appAddresses(store, of, location.hostname, {
+    floating: useFloating(),
+    closed: useContext(KnownClosedPorts),
+  });
   return (
     <span class="addresses">
       {all.slice(0, most).map((url) => {

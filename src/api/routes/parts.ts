@@ -18,6 +18,8 @@ export type ProbePort = (
 export interface UiLinks {
   /** The dashboard's URL for browsers, without any login credentials. */
   readonly url: string;
+  /** The node's public address, if the dashboard is closed there. `url` is then at 127.0.0.1. */
+  readonly closedAt?: string | undefined;
   /** The name under which all managers serve the dashboard. */
   readonly domain?: string | undefined;
   create(role: UiRole, user: string, continued?: Continued, account?: LinkedAccount): string;

@@ -9,6 +9,7 @@ import { startFirstWarnings } from "../../model/data/data_warnings.ts";
 import { hideLabelValues } from "../../model/access/hidden_values.ts";
 import { isLocalPort } from "../../model/ports/port_source.ts";
 import { lanAddressOf } from "../../model/networks/internet_addresses.ts";
+import { isPublicNode } from "../../model/ports/exposure.ts";
 import { portAddresses } from "../../model/ports/port_addresses.ts";
 import { portHosts } from "../../model/ports/port_texts.ts";
 import type { PortConfig } from "../../model/services/service_spec.ts";
@@ -125,6 +126,7 @@ function nodeRow(node: Node) {
     addr: node.Status.Addr ?? "",
     /** Set if `addr` is that of the node's router. */
     ...(lanAddr ? { lanAddr } : {}),
+    ...(isPublicNode(node) ? { isPublic: true } : {}),
     role: node.Role,
     availability: node.Spec.Availability ?? "active",
     state: node.Status.State as string,

@@ -1,9 +1,10 @@
 /** Lists the ports that are open and closed at a node's public address, for messages. */
+import { DASHBOARD_APP, managerHost } from "../cluster/dashboard.ts";
 import { type Node, nodeName } from "../nodes/node.ts";
 import type { Service } from "../services/service.ts";
 import type { PortConfig } from "../services/service_spec.ts";
 import type { View } from "../view.ts";
-import { closedAddresses, openingAdvice } from "./exposure.ts";
+import { closedAddresses, isPublicNode, openingAdvice } from "./exposure.ts";
 import { hasLocalMesh } from "./node_mesh.ts";
 import { portAddresses } from "./port_addresses.ts";
 import { spanText } from "./port_ranges.ts";
@@ -83,4 +84,26 @@ export function closedNotes(view: View, services: readonly Service[]): string[] 
     const place = places.find((one) => one !== undefined);
     return place ? [`${service.Spec.Name} is ${place.Note}`] : [];
   });
+}
+
+/** The manager's own address, if it is a public one at which the dashboard does not answer. */
+export function closedDashboardHost(view: View, node: Node): string | undefined {
+  const host = managerHost(node);
+  const isClosed = !isPrivateAddress(host) &&
+    closedAddresses(view, DASHBOARD_APP, node).includes(host);
+  return isClosed ? host : undefined;
+}
+
+/** A {@link ClosedPlace} with its service, for the links of the dashboard. */
+export interface ClosedPorts extends Omit<ClosedPlace, "Note"> {
+  readonly ServiceID: string;
+}
+
+export function closedPortsOf(view: View, services: readonly Service[]): ClosedPorts[] {
+  return [...view.all("node")].filter(isPublicNode).flatMap((node) =>
+    services.flatMap((service) => {
+      const Addresses = closedPlace(view, service, node)?.Addresses;
+      return Addresses ? [{ ServiceID: service.ID, NodeID: node.ID, Addresses }] : [];
+    })
+  );
 }

@@ -10,14 +10,13 @@ import { personOf } from "@/src/features/accounts/model/user.ts";
 import type { Person } from "@/src/model/access/person.ts";
 import { FEATURES } from "@/src/wiring/features.ts";
 import { specOf } from "./accounts_world.ts";
+import { pathOf, QUERY } from "./route_paths.ts";
 import { BLOG, MARK, twoApps } from "./two_apps.ts";
 
 type World = Awaited<ReturnType<typeof twoApps>>;
 
 const ROUTES = fleetRoutes(FEATURES);
 const LIMITED = ["vic", "max", "dee"];
-/** Asks for all that a route can tell. Each route ignores the parameters of the others. */
-const QUERY = "?since=0&until=9999999999&stdout=1&stderr=1&verbose=1&all=1&status=1";
 
 /** The names and ids that a request can give for an object of any app. */
 function references({ store }: World): string[] {
@@ -32,10 +31,9 @@ function references({ store }: World): string[] {
 
 /** A route's paths: one for each reference. */
 function pathsOf(route: string, all: readonly string[]): { path: string; given: string }[] {
-  const withVersion = route.replace(/:version(\{.*\})?/, "1");
-  if (!withVersion.includes(":")) return [{ path: withVersion, given: "" }];
-  const fitting = withVersion.includes("{.+}") ? all : all.filter((one) => !one.includes("/"));
-  return fitting.map((given) => ({ path: withVersion.replace(/:\w+(\{[^/]*\})?/g, given), given }));
+  if (!/:(?!version)/.test(route)) return [{ path: pathOf(route, ""), given: "" }];
+  const fitting = route.includes("{.+}") ? all : all.filter((one) => !one.includes("/"));
+  return fitting.map((given) => ({ path: pathOf(route, given), given }));
 }
 
 /** Whether an answer has the marker, other than in the reference that the request has given. */
@@ -101,10 +99,12 @@ Deno.test("an account without the limit finds the marker on the same routes", as
   );
   const found = await leaks(made, narrowing, (method, path) => withoutWaiting(app, method, path));
   const silent = narrowing.map(({ path }) => path).filter((path) => !found.has(`GET ${path}`));
-  // These have only numbers of other apps, or need a repository. The guard checks their stack.
+  // These have only numbers of other apps, or need a repository or a public node.
+  // The guard checks their stack.
   assert.deepEqual(silent, [
     ...["/_ping", "/nodes", "/nodes/:id", "/fleet/info"],
     ...["backup-files", "backup-download", "changes"].map((end) => `/fleet/stacks/:stack/${end}`),
+    "/fleet/closed-ports",
     "/fleet/floating",
   ]);
 });

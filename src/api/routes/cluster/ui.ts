@@ -42,6 +42,7 @@ export const uiRoutes: readonly Route[] = [
       return c.json({
         URL: shared || direct,
         ...(shared ? { DirectURL: direct } : {}),
+        ...(made.closedAt ? { ClosedAt: made.closedAt } : {}),
         Role,
         SecondsLeft: LINK_LIFE_MS / 1000,
       }, 201);

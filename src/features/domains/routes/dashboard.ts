@@ -4,7 +4,6 @@ import { type Route, route } from "@/src/api/routes/route.ts";
 import { compareText } from "@/src/base/compare_text.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import {
-  DASHBOARD_APP,
   dashboardOf,
   type DashboardStatus,
   dashboardUrl,
@@ -16,8 +15,7 @@ import { type Node, nodeName } from "@/src/model/nodes/node.ts";
 import { dashboardDomain } from "../model/listed_domain.ts";
 import { DASHBOARD_SERVICE } from "../core/web_assignments.ts";
 import { checkConfirmed, watchAccess } from "../enforced_access.handlers.ts";
-import { isPrivateAddress } from "@/src/model/nodes/machine_address.ts";
-import { closedAddresses } from "@/src/model/ports/exposure.ts";
+import { closedDashboardHost } from "@/src/model/ports/public_ports.ts";
 import type { View } from "@/src/model/view.ts";
 
 /** The routes of `fleet ui status`, `enable` and `disable`. */
@@ -59,7 +57,7 @@ async function statusOf(backend: Backend, signal: AbortSignal): Promise<Dashboar
       {},
       { signal },
     )
-      .catch(() => ({ Problem: "it does not answer, or its fleet is older: see fleet doctor" })),
+      .catch(() => ({ Problem: "it does not answer: see fleet doctor" })),
   })));
   return {
     Enabled: port !== undefined,
@@ -72,8 +70,6 @@ async function statusOf(backend: Backend, signal: AbortSignal): Promise<Dashboar
 function placeOn(view: View, node: Node): Pick<DashboardStatus["Managers"][0], "URL" | "ClosedAt"> {
   const port = dashboardOf(view)?.Port;
   if (!port) return {};
-  const host = managerHost(node);
-  const isClosed = !isPrivateAddress(host) &&
-    closedAddresses(view, DASHBOARD_APP, node).includes(host);
-  return isClosed ? { ClosedAt: host } : { URL: dashboardUrl(host, port) };
+  const ClosedAt = closedDashboardHost(view, node);
+  return ClosedAt ? { ClosedAt } : { URL: dashboardUrl(managerHost(node), port) };
 }

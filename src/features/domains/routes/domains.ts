@@ -15,7 +15,7 @@ import { type Route, route } from "@/src/api/routes/route.ts";
 import { PROXY_CALLS } from "../model/proxy_calls.ts";
 import { DASHBOARD_SERVICE } from "../core/web_assignments.ts";
 import { checkConfirmed, watchAccess } from "../enforced_access.handlers.ts";
-import { servedRoute } from "./served.ts";
+import { closedPortsRoute, servedRoute } from "./served.ts";
 import { seenBy, withoutHiddenNames } from "@/src/api/sight/narrowed_view.ts";
 import type { Person } from "@/src/model/access/person.ts";
 
@@ -58,6 +58,7 @@ export const domainRoutes: readonly Route[] = [
     },
   }),
   servedRoute,
+  closedPortsRoute,
   route("GET /fleet/domains/settings", "Show the settings of domains", {
     serve: (c, { backend }) => read(c, backend, settings),
   }),

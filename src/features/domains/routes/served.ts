@@ -1,7 +1,9 @@
 import { nodeLink } from "@/src/api/node_answer.ts";
+import { read } from "@/src/api/routes/read.ts";
 import { type Route, route } from "@/src/api/routes/route.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
+import { closedPortsOf } from "@/src/model/ports/public_ports.ts";
 import type { Service } from "@/src/model/services/service.ts";
 import type { View } from "@/src/model/view.ts";
 import { servedOf, whomToAsk } from "../core/served.ts";
@@ -49,5 +51,17 @@ export const servedRoute: Route = route(
       );
       return c.json(value);
     },
+  },
+);
+
+export const closedPortsRoute: Route = route(
+  "GET /fleet/closed-ports",
+  "List the public addresses at which the ports of services do not answer",
+  {
+    right: "see",
+    sight: "route",
+    dashboard: "read-only",
+    serve: (c, { backend, person }) =>
+      read(c, backend, (view) => closedPortsOf(view, [...seenBy(view, person).all("service")])),
   },
 );
