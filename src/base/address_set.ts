@@ -77,3 +77,25 @@ export function largestSpans(set: AddressSet, count: number): AddressSet {
   const size = ({ first, last }: Span): number => Number(last - first);
   return union(set.toSorted((a, b) => size(b) - size(a)).slice(0, count));
 }
+
+/** The set without its single addresses. */
+export const withoutSingles = (set: AddressSet): AddressSet =>
+  set.filter(({ first, last }) => first !== last);
+
+/** The fewest subnets that make up the set, each as `ADDRESS/LENGTH`. */
+export function subnetTexts(set: AddressSet): string[] {
+  const subnets: string[] = [];
+  for (const { first, last } of set) {
+    for (let start = first; start <= last;) {
+      let size = 1n;
+      let length = isIPv4(start) ? 32 : 128;
+      while (start % (2n * size) === 0n && start + 2n * size - 1n <= last) {
+        size *= 2n;
+        length--;
+      }
+      subnets.push(`${textOf(start)}/${length}`);
+      start += size;
+    }
+  }
+  return subnets;
+}

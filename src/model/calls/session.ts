@@ -378,6 +378,8 @@ export interface ReceiverNode {
 export interface WebSite extends Domain {
   /** Visitors from the local networks may open the site. */
   readonly admitsLocal?: true;
+  /** The subnets that the firewall of the app's machine blocks. */
+  readonly blocked?: readonly string[];
   /** The path that tasks do not see, if the site lies within a domain with `Strip`. */
   readonly strippedPath?: string;
   readonly serviceId: string;

@@ -1,14 +1,30 @@
 /** A rollback, an undo or a restore brings back an old spec, whose author could not know today's protection. */
 import { ownLabel, withOwnLabel } from "../labels/own_labels.ts";
 import { EVERYBODY } from "../networks/address_lists.ts";
+import { OPEN_LABEL, openedNodes } from "../ports/exposure.ts";
 import type { ServiceSpec } from "../services/service_spec.ts";
 import type { View } from "../view.ts";
 import { type Domain, domainName } from "./domain.ts";
 import { claimOf, protectedDomains } from "./protected_domains.ts";
 import { DOMAIN_LABEL, domainsIfValid, domainsIn, LOGINS_LABEL } from "./service_domains.ts";
 
-/** The old spec without the logins and `allow=` that would replace or remove today's. */
-export function replayedSpec(view: View, spec: ServiceSpec): ServiceSpec {
+/** The old spec without the labels that would open what is closed today. */
+export const replayedSpec = (view: View, spec: ServiceSpec): ServiceSpec =>
+  withTodaysProtection(view, withoutClosedNodes(view, spec));
+
+/** The spec is open only at those of its nodes at which the service is open today. */
+function withoutClosedNodes(view: View, spec: ServiceSpec): ServiceSpec {
+  const old = openedNodes(spec);
+  const service = old.length > 0 && view.byName("service", spec.Name ?? "");
+  if (!service) return spec;
+  const today = openedNodes(service.Spec);
+  if (today.includes("all") || old.every((name) => today.includes(name))) return spec;
+  const kept = old.includes("all") ? today : old.filter((name) => today.includes(name));
+  return { ...spec, Labels: withOwnLabel(spec.Labels, OPEN_LABEL, kept.join() || undefined) };
+}
+
+/** Leaves out the logins and `allow=` that would replace or remove today's. */
+function withTodaysProtection(view: View, spec: ServiceSpec): ServiceSpec {
   const written = domainsIfValid(() => domainsIn(spec, { traefik: false }));
   if (written.length === 0) return spec;
   const bare = written.map(({ Logins: _logins, Allow: _allow, ...domain }) => domain);

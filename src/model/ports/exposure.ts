@@ -66,9 +66,13 @@ export function exposureOn(view: View, service: ExposedService, node: Node): Exp
   return isInLanOf(view, chosen, node) ? "home-ipv6" : "closed";
 }
 
+/** The entries of the spec's {@link OPEN_LABEL}. */
+export const openedNodes = ({ Labels }: Service["Spec"]): string[] =>
+  ownLabel(Labels, OPEN_LABEL)?.split(",").map((name) => name.trim()) ?? [];
+
 /** Whether the service's label names the node. */
 export function isOpenedOn({ Spec }: ExposedService, node: Node): boolean {
-  const names = ownLabel(Spec.Labels, OPEN_LABEL)?.split(",").map((name) => name.trim()) ?? [];
+  const names = openedNodes(Spec);
   return ["all", nodeName(node), node.ID].some((name) => names.includes(name));
 }
 

@@ -58,7 +58,7 @@ export function carriedBlocks(
   }).sort((a, b) => a.guard.ID < b.guard.ID ? -1 : 1);
 }
 
-const reportOf = ({ Description }: Node, port: PortConfig): BlockedClients | undefined =>
+export const reportOf = ({ Description }: Node, port: PortConfig): BlockedClients | undefined =>
   Description?.Overlay?.Blocked?.find(({ Ports }) => Ports.includes(blockedKey(port)));
 
 const blockedKey = ({ Protocol, PublishedPort }: PortConfig): string =>

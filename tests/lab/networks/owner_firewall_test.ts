@@ -179,6 +179,12 @@ async function walk(t: Deno.TestContext, lab: FleetLab): Promise<void> {
     const places = [`203.0.113.2:${APP}`, `203.0.113.2:${MESH}`];
     await become(FRIEND, places, places);
     assert.deepEqual(await open(STRANGER, places), []);
+    const isBlocked = async (client: string): Promise<boolean> => {
+      const page = `curl -s -m 5 --interface ${client} -H 'Host: shop.lan' http://203.0.113.2/`;
+      return (await outside(page)).includes("The firewall of this app's machine");
+    };
+    await until("the refusal at the domain", () => isBlocked(STRANGER));
+    assert.ok(!await isBlocked(FRIEND));
     await on(h1, loading([]));
     await become(STRANGER, places, places);
 

@@ -11,7 +11,8 @@ import {
 } from "../../../base/address_set.ts";
 import { fnv32 } from "../../../base/fnv.ts";
 import type { BlockedClients } from "../../../model/ports/blocked_clients.ts";
-import { type GuardedPort, guardedPort } from "../../../model/ports/guarded_port.ts";
+import { type GuardedPort, guardedPort, PROXY_PORTS } from "../../../model/ports/guarded_port.ts";
+import { hasProxy } from "../declared_ports.ts";
 import type { Picture } from "../picture.ts";
 import { serverKey } from "../port_spans.ts";
 import { type Route, type Step, stepsOf } from "./client_walk.ts";
@@ -19,7 +20,7 @@ import { blocking, INNER_DEVICE, type Sight } from "./decisions.ts";
 import { decide, type OwnerRules, sightsOf, type Surroundings, wayOf } from "./port_guard.ts";
 import type { Hooked } from "./rules.ts";
 
-/** A port of the mesh, as this node's firewall meets it. */
+/** A port of the mesh or of the proxy, as this node's firewall meets it. */
 export interface JudgedPort extends GuardedPort {
   /** Whether a task of the port's service is on this node. */
   readonly hasTask: boolean;
@@ -29,10 +30,13 @@ export interface JudgedPort extends GuardedPort {
 const MAX_SPANS = 1_000;
 const MIN_SPANS_PER_LIST = 16;
 
-export function judgedPorts({ services, endpoints }: Picture, nodeId: string): JudgedPort[] {
+export function judgedPorts(
+  { services, endpoints, declared }: Picture,
+  nodeId: string,
+): JudgedPort[] {
   const own = endpoints.values().filter((endpoint) => endpoint.nodeId === nodeId);
   const tasks = Map.groupBy(own, ({ serviceId }) => serviceId);
-  return [...services].flatMap(([id, { ports = [] }]) => {
+  const ofMesh = [...services].flatMap(([id, { ports = [] }]) => {
     const ofEngine = tasks.get(id)?.flatMap(({ publishing }) => publishing?.ports ?? []) ?? [];
     return ports.flatMap((published): JudgedPort[] => {
       const port = guardedPort(published);
@@ -41,6 +45,9 @@ export function judgedPorts({ services, endpoints }: Picture, nodeId: string): J
       return [{ ...port, ...(isEngines && { kind: "engine" }), hasTask: tasks.has(id) }];
     });
   });
+  // `INPUT` does not count for domains, because it closes these ports on most machines behind an entrance.
+  const ofProxy = hasProxy(declared) ? PROXY_PORTS : [];
+  return [...ofMesh, ...ofProxy.map((port) => ({ ...port, hasTask: false }))];
 }
 
 type Passage = readonly [Hooked, Sight];

@@ -19,9 +19,10 @@ export function accessMarks({ sites, trusted }: WebAssignment): AccessMark[] {
     const rules = ownSites.map((site) => {
       const { Host, Path, Logins, Allow, admitsLocal } = site;
       // The trusted proxies decide which address counts as the visitor's.
-      return [Host, Path, Logins, Allow, admitsLocal, Allow && trusted];
+      return JSON.stringify([Host, Path, Logins, Allow, admitsLocal, Allow && trusted]);
     });
-    return { Service, Mark: fnv32(JSON.stringify(rules)) };
+    // A node has the sites in another order than the leader.
+    return { Service, Mark: fnv32(rules.sort().join()) };
   });
 }
 

@@ -49,6 +49,15 @@ export function unknownClientRules(sites: readonly WebSite[], mesh: readonly str
   ];
 }
 
+/** Like a firewall, these rules judge the connection's own address. */
+export function blockedRules({ blocked }: WebSite): string[] {
+  if (!blocked) return [];
+  return [
+    ...blocked.map((subnet) => `  acl fleet-blocked src ${subnet}`),
+    `${REFUSE} "The firewall of this app's machine blocks your address %[src]." if fleet-blocked !{ src_is_local }`,
+  ];
+}
+
 /** Refuses all other clients of a site, in the requests that meet one of the `conditions`. */
 export function allowRules(
   { Allow, admitsLocal }: WebSite,

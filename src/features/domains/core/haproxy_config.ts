@@ -10,6 +10,7 @@ import { backendNames, loginListNames } from "./section_names.ts";
 import { CLAIMS_HTTPS, forwardingRules } from "./trusted_proxies.ts";
 import {
   allowRules,
+  blockedRules,
   disguisedPathRules,
   localClientRules,
   unknownClientRules,
@@ -309,6 +310,7 @@ function backendLines(site: WebSite, name: string, logins: string, trusts: boole
     `backend ${name}`,
     serversMark(name, site),
     "  balance leastconn",
+    ...blockedRules(site),
     ...allowRules(site),
     ...secure,
     ...(site.isClosed ? [CLOSED] : []),

@@ -8,7 +8,9 @@ import { levelsFor } from "@/src/model/upgrade/levels.ts";
 import { FORMAT } from "@/src/model/upgrade/format.ts";
 import { openTo } from "../model/open_to.ts";
 import { listDomains, unusedDomains } from "../model/listed_domain.ts";
-import { wantedWeb } from "./web_assignments.ts";
+import { accessMarks, outdatedServices } from "./access_marks.ts";
+import { SiteFilter } from "./site_filter.ts";
+import { wantedWeb, webReach } from "./web_assignments.ts";
 
 const ANN = "ann:$6$salt$0123456789abcdef";
 const BOB = "bob:$6$salt$fedcba9876543210";
@@ -134,6 +136,32 @@ Deno.test("a rollback does not open a local name that its owner has closed again
   assert.ok(!isOpen());
 });
 
+Deno.test("a rollback opens an app at no node that its owner has closed again", () => {
+  const cases = [["r", "", ""], ["r,s", "s", "s"], ["all", "s", "s"], ["r", "all", "r"]];
+  for (const [old, today, expected] of cases) {
+    const cluster = world();
+    const specWith = (open = ""): ServiceSpec => ({
+      Name: "web",
+      Labels: open ? { "fleet.open": open } : {},
+      TaskTemplate: { ContainerSpec: { Image: "app:1" } },
+    });
+    const { id } = cluster.perform("service.create", { spec: specWith(old) });
+    cluster.updateService(id, () => specWith(today));
+    cluster.rollBack(id);
+    assert.deepEqual(cluster.service(id).Spec.Labels, specWith(expected).Labels);
+  }
+});
+
+Deno.test("a proxy confirms a kept path, although it groups the sites by their hosts", () => {
+  const cluster = world();
+  deploy(cluster, "a_web", "a.org b.org a.org/admin,allow=private");
+  deploy(cluster, "a_web", "a.org b.org");
+  cluster.settle();
+  const web = wantedWeb(cluster.store, "m")!;
+  const marks = accessMarks({ ...web, sites: new SiteFilter().served(web.sites) });
+  assert.deepEqual(outdatedServices(cluster.store, "m", ["a_web"], marks), []);
+});
+
 Deno.test("an old name comes back with the service's present login", () => {
   const cluster = world();
   deploy(cluster, "a_web", "open.org");
@@ -228,6 +256,56 @@ Deno.test("a rented server offers a public name of an app at home only if the ow
     (spec) => ({ ...spec, Labels: { ...spec.Labels, "fleet.open": "r" } }),
   );
   assert.deepEqual(closedAt("r"), []);
+});
+
+/** The app runs on `m`, whose firewall blocks these clients at port 80. `spare` has no rules. */
+function behindFirewall(...Clients: string[]): TestCluster {
+  const cluster = world();
+  deploy(cluster, "a_web", "a.org");
+  cluster.settle();
+  cluster.addNode("spare", { Description: { Levels: levelsFor(FORMAT) } });
+  cluster.settle();
+  const reached: string[] = [];
+  cluster.store.onApply((all) =>
+    reached.push(...all.flatMap((one) => webReach(cluster.store, one)))
+  );
+  const Overlay = { Blocked: [{ Ports: ["tcp/80"], Clients }] };
+  cluster.updateNode("m", (node) => ({ ...node, Description: { ...node.Description, Overlay } }));
+  assert.ok(reached.splice(0).includes("spare"));
+  const task = cluster.tasks(idOf(cluster, "a_web"))[0]!;
+  const Status = { ...task.Status, State: "running" } as const;
+  cluster.write((tx) => tx.update("task", { ...task, NodeID: "m", Status }));
+  assert.ok(reached.includes("spare"));
+  return cluster;
+}
+
+const blockedAt = ({ store }: TestCluster, nodeId: string): readonly string[] | undefined =>
+  wantedWeb(store, nodeId)!.sites[0]!.blocked;
+
+Deno.test("the firewall of an app's machine holds for its domains at other nodes", () => {
+  const cluster = behindFirewall(
+    "10.0.0.0-10.0.0.255",
+    "198.51.100.7",
+    "203.0.113.0-203.0.113.191",
+    "2001:db8::-2001:db8::ff",
+  );
+  const subnets = ["2001:db8::/120", "203.0.113.0/25", "203.0.113.128/26"];
+  assert.deepEqual([blockedAt(cluster, "m"), blockedAt(cluster, "spare")], [undefined, subnets]);
+  cluster.updateService(
+    idOf(cluster, "a_web"),
+    (spec) => ({ ...spec, Labels: { ...spec.Labels, "fleet.open": "spare" } }),
+  );
+  assert.equal(blockedAt(cluster, "spare"), undefined);
+});
+
+Deno.test("a closed machine does not close a name that the internet reaches through another", () => {
+  const certificate = { name: "a.org", signer: "public", chain: "C", key: "K", until: "" } as const;
+  for (const [clients, staysBlocked] of [["0.0.0.0/0", false], ["0.0.0.0/1", true]] as const) {
+    const cluster = behindFirewall(clients);
+    assert.ok(blockedAt(cluster, "spare"));
+    cluster.perform("certificate.put", certificate);
+    assert.equal(blockedAt(cluster, "spare") !== undefined, staysBlocked);
+  }
 });
 
 Deno.test("the upgrade records the protection of present and of removed services", () => {

@@ -17,6 +17,8 @@ import { type ExposedService, isPublicNode } from "@/src/model/ports/exposure.ts
 import { isLocalAt } from "../model/public_nodes.ts";
 import { accessOf } from "../model/local_names.ts";
 import { domainOfDashboard, domainsByService } from "../model/served_domains.ts";
+import { nodesThatBlock } from "@/src/model/relations.ts";
+import { blockedSubnets, changesGuards } from "./carried_rules.ts";
 import { mergedPrefixes, prefixesOf } from "./local_networks.ts";
 
 /** The assignments computed from the store at the Raft index `index`. All sessions share them. */
@@ -31,6 +33,8 @@ interface Audience {
   readonly hasDashboard: boolean;
   /** The node, if it has a public address. */
   readonly publicNode: Node | undefined;
+  /** The node, if the firewall of some node blocks clients. */
+  readonly entry: Node | undefined;
 }
 
 /** Stands for a service's name in the dashboard's site. */
@@ -59,9 +63,10 @@ export function addWeb(
   // A worker that served the dashboard could read the passwords of administrators.
   const hasDashboard = node?.Role === "manager" && dashboardOf(view)?.Domain !== undefined;
   const publicNode = node && isPublicNode(node) ? node : undefined;
-  const key = `${hasDashboard} ${publicNode?.ID}`;
+  const entry = [...nodesThatBlock(view)].length > 0 ? node : undefined;
+  const key = `${hasDashboard} ${(publicNode ?? entry)?.ID}`;
   const assignments = known.assignments.get(key) ??
-    webAssignments(view, proxy, { hasDashboard, publicNode });
+    webAssignments(view, proxy, { hasDashboard, publicNode, entry });
   known.assignments.set(key, assignments);
   for (const item of assignments) set.set(`${item.kind}/${item.id}`, item);
 }
@@ -73,9 +78,9 @@ export function wantedWeb(view: View, nodeId: string): WebAssignment | undefined
   return [...assignments.values()].find((item) => item.kind === "web")?.web;
 }
 
-/** The nodes with the proxy, if a certificate, a protection, prefixes or gateways have changed. */
+/** The nodes with the proxy, if a certificate, a protection, a firewall, prefixes or gateways have changed. */
 export function webReach(view: View, change: Applied): string[] {
-  const isDue = changesWeb(change) ||
+  const isDue = changesWeb(change) || changesGuards(view, change) ||
     (changesGateways(change) && clusterOf(view)?.Web?.TrustedProxies);
   const proxy = isDue && clusterOf(view)?.Web?.ServiceID;
   return proxy ? [...view.tasksOfService(proxy)].flatMap(({ NodeID }) => NodeID ?? []) : [];
@@ -160,14 +165,20 @@ function isReady(view: View, { Host, Plain }: Domain): boolean {
 /** The one place where a proxy gets the logins and allowed addresses of a domain. */
 function siteOf(
   view: View,
-  { publicNode }: Audience,
+  { publicNode, entry }: Audience,
   owner: ExposedService,
   domain: ProtectedDomain,
 ): Omit<WebSite, "service" | "serviceId"> {
   const { kept: _kept, Allow: _allow, within, ...site } = domain;
   const isLocalHere = publicNode && isLocalAt(view, publicNode, owner, domain);
   const Allow = isLocalHere ? [LOCAL] : accessOf(domain);
-  return { ...site, ...(Allow && { Allow }), ...(within?.Strip && { strippedPath: within.Path! }) };
+  const blocked = entry ? blockedSubnets(view, owner, domain, entry) : [];
+  return {
+    ...site,
+    ...(Allow && { Allow }),
+    ...(blocked.length > 0 && { blocked }),
+    ...(within?.Strip && { strippedPath: within.Path! }),
+  };
 }
 
 function sitesOf(view: View, audience: Audience): WebSite[] {

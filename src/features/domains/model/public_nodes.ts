@@ -12,7 +12,7 @@ import { isLocalName } from "./local_names.ts";
  * Whether the internet is known to reach the cluster by this name: a public authority has checked
  * it over HTTP. A DNS hook, a private authority and the owner's own certificate prove nothing.
  */
-function isOnInternet(view: View, host: string): boolean {
+export function isOnInternet(view: View, host: string): boolean {
   const { DnsHook, AuthorityRoot } = clusterOf(view)?.Web ?? {};
   return !DnsHook && !AuthorityRoot && view.byName("certificate", host)?.Signer === "public";
 }
