@@ -17,7 +17,7 @@ import { eachByteLine } from "../../repository/adapters/exact_paths.ts";
 import type { Restic } from "../../repository/adapters/restic.ts";
 import { parseTree, type Tree } from "../../repository/adapters/restic_format.ts";
 import { entryOf, type Line } from "./listed_entry.ts";
-import { OpenFileCalls } from "./open_file_calls.ts";
+import { maybeSetAttribute, tryHardLink } from "./open_file_calls.ts";
 
 /** restic's smallest chunk. */
 const ZERO_BLOB_BYTES = 512 * 1024;
@@ -89,7 +89,6 @@ export async function writeSparseFiles(
 ): Promise<void> {
   await Deno.mkdir(target, { recursive: true, mode: 0o700 });
   const top = await Deno.realPath(target);
-  using calls = new OpenFileCalls();
   const firstNames = new Map<string, BytePath>();
   for (const [id, inTree] of Map.groupBy(files, ([, file]) => file.tree)) {
     const tree = await readTree(restic, id, signal);
@@ -101,7 +100,7 @@ export async function writeSparseFiles(
       if (first !== undefined) {
         using firstFolder = ensureFolder(top, dirname(first));
         using firstFile = firstFolder.openFile(basename(first));
-        if (calls.tryHardLink(firstFile, folder, basename(path))) continue;
+        if (tryHardLink(firstFile, folder, basename(path))) continue;
       }
       firstNames.set(inode, path);
       using file = folder.createFile(basename(path));
@@ -109,7 +108,7 @@ export async function writeSparseFiles(
       // A change of the owner removes capabilities, so the attributes come after it.
       file.takeFacts(entryOf(node), file);
       for (const { name, value } of node.extended_attributes ?? []) {
-        calls.maybeSetAttribute(file, bytePath(name), Uint8Array.fromBase64(value ?? ""));
+        maybeSetAttribute(file, bytePath(name), Uint8Array.fromBase64(value ?? ""));
       }
     }
   }

@@ -10,7 +10,7 @@ import { mountsInside, readMounts } from "@/src/features/volumes/disks/adapters/
 import type { Meet } from "./shared_moment.ts";
 import type { NodeVolumes } from "@/src/features/volumes/node_volumes/node_volumes.adapters.ts";
 import { type BytePath, bytePath } from "@/src/features/volumes/disks/adapters/byte_paths.ts";
-import { FileCalls } from "@/src/features/volumes/disks/adapters/file_calls.ts";
+import { touch } from "@/src/features/volumes/disks/adapters/path_calls.ts";
 import { flushAll } from "@/src/features/volumes/disks/adapters/file_systems.ts";
 import { awaitWrites } from "@/src/features/volumes/freeze/adapters/write_barrier.ts";
 import { mountingTag, type ParentSnapshots } from "./parent_snapshots.ts";
@@ -164,9 +164,8 @@ async function filesNewerThan(mark: string, folders: readonly string[]): Promise
 
 /** Gives the files a new ctime, which makes restic read them again. */
 async function touchFiles(paths: ReadonlySet<BytePath>): Promise<void> {
-  using calls = new FileCalls();
   for (const path of paths) {
     // `advanced` reports progress, so that a long loop does not count as stalled.
-    if (await calls.touch(path)) advanced();
+    if (await touch(path)) advanced();
   }
 }

@@ -5,7 +5,8 @@
 import { basename, dirname } from "node:path";
 import { FleetError } from "@/src/base/errors.ts";
 import { type BytePath, bytePath, isWithin } from "../../disks/adapters/byte_paths.ts";
-import { FileCalls } from "../../disks/adapters/file_calls.ts";
+import { statusOf } from "../../disks/adapters/file_status.ts";
+import { setMtime, tryRename } from "../../disks/adapters/path_calls.ts";
 import { discardTree, flush, removeTree } from "../../disks/adapters/folders.ts";
 import { find, walk } from "../../disks/adapters/walk.ts";
 import { keyOf } from "../../disks/adapters/own_folder.ts";
@@ -177,13 +178,12 @@ async function replaceByCopies(
   try {
     await copyPaths(paths, scratch, signal);
     await flush(scratch);
-    using calls = new FileCalls();
     for (const [folder, files] of Map.groupBy(paths, (path) => dirname(path))) {
-      const before = await calls.status(folder);
+      const before = await statusOf(folder);
       for (const path of files) {
-        if (!await calls.rename(bytePath(scratch) + path, path)) throw notSeparated(scratch);
+        if (!await tryRename(bytePath(scratch) + path, path)) throw notSeparated(scratch);
       }
-      if (before) await calls.setMtime(folder, before.mtime);
+      if (before) await setMtime(folder, before.mtime);
     }
   } finally {
     await discardTree(scratch);

@@ -1,17 +1,7 @@
 /** Recognises a local disk that has failed. It writes nothing to the disk. */
 import { bytePath } from "./byte_paths.ts";
 import { hasServer, mountOf, parseMounts, withMountTimeout } from "./mounts.ts";
-import { cText, ERRNO, errnoAt, withErrorNumbers } from "./system_calls.ts";
-
-const GET_ATTRIBUTE = {
-  parameters: ["buffer", "buffer", "buffer", "usize"],
-  result: "i32",
-} as const;
-const CALLS = {
-  __errno_location: { parameters: [], result: "pointer" },
-  getxattr: GET_ATTRIBUTE,
-  getxattrInThread: { ...GET_ATTRIBUTE, name: "getxattr", nonblocking: true },
-} as const;
+import { cText, ERRNO, libc, libcInThread } from "./libc.ts";
 
 /**
  * Those of the paths whose disk is mounted, but has failed. The paths must have no symbolic links.
@@ -55,17 +45,10 @@ export function stoppedMountIds(mountInfo: string): string[] {
  */
 export function isOnStoppedExt4(path: string): Promise<boolean> {
   return withMountTimeout(path, async () => {
-    const libc = Deno.dlopen("libc.so.6", CALLS);
-    try {
-      const { __errno_location, getxattr, getxattrInThread } = libc.symbols;
-      const question = [cText(bytePath(path)), cText("user.fleet"), null, 0n] as const;
-      // Only a blocking call tells its error. This one fills the cache, so that the next cannot hang.
-      await getxattrInThread(...question);
-      const blocking = withErrorNumbers({ getxattr }, errnoAt(__errno_location()));
-      return blocking.getxattr(...question) === -ERRNO.EIO;
-    } finally {
-      libc.close();
-    }
+    const question = [cText(bytePath(path)), cText("user.fleet"), null, 0n] as const;
+    // Only a blocking call tells its error. This one fills the cache, so that the next cannot hang.
+    await libcInThread.getxattr(...question);
+    return libc.getxattr(...question) === -ERRNO.EIO;
   }).catch(() => false);
 }
 

@@ -7,7 +7,7 @@ import { syncDirectory } from "@/src/adapters/host/replace_file.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { bytePath } from "./byte_paths.ts";
 import { isGnu } from "./coreutils.ts";
-import { FileCalls } from "./file_calls.ts";
+import { syncAfter } from "./path_calls.ts";
 import { hasServer, isNetworkType, mountOf, type MountPoint, readMounts } from "./mounts.ts";
 
 /**
@@ -69,8 +69,7 @@ async function syncFileSystem(path: string): Promise<boolean> {
   if (await isGnu("sync")) return await sync();
   // The `sync` of the Rust coreutils can hide a write error, so fleet then also calls syncfs
   // itself. The program still runs, because only the work of a child process shows as progress.
-  using calls = new FileCalls();
-  return await calls.syncAfter(bytePath(path), sync);
+  return await syncAfter(bytePath(path), sync);
 }
 
 const runSync = async (...args: string[]): Promise<boolean> =>

@@ -5,7 +5,8 @@
 import { dirname } from "node:path";
 import { advanced } from "@/src/adapters/host/progress.ts";
 import type { BytePath } from "./byte_paths.ts";
-import { FileCalls } from "./file_calls.ts";
+import { statusOf } from "./file_status.ts";
+import { setMtime, tryLink, tryRename, tryUnlink } from "./path_calls.ts";
 import { InsidePaths } from "./inside_paths.ts";
 import type { Entry } from "./walk.ts";
 
@@ -81,8 +82,7 @@ export async function ensureLinks(
   const made = new Set<BytePath>();
   if (links.length === 0) return made;
   await Deno.mkdir(tree, { recursive: true });
-  using calls = new FileCalls();
-  const inside = new InsidePaths(calls);
+  const inside = new InsidePaths();
   const draftName = `.fleet-link-${crypto.randomUUID()}`;
   for (const { path, part, first } of links) {
     advanced();
@@ -92,24 +92,24 @@ export async function ensureLinks(
     // `join` gives undefined for a path that could lead out of its tree.
     const from = await inside.join(earlierTree, first);
     if (!from) continue;
-    const file = await calls.status(from);
+    const file = await statusOf(from);
     if (!file) continue;
     const to = await inside.join(tree, path, { makesFolders: true });
     if (!to) continue;
-    const isLinkedAlready = (await calls.status(to))?.id === file.id;
+    const isLinkedAlready = (await statusOf(to))?.id === file.id;
     if (isLinkedAlready) {
       made.add(path);
       continue;
     }
     // The link gets a temporary name first, so that it replaces the file in one step.
     const draft = `${dirname(to)}/${draftName}`;
-    const folder = await calls.status(dirname(to));
-    if (!folder || !await calls.link(from, draft)) continue;
-    if (await calls.rename(draft, to)) made.add(path);
+    const folder = await statusOf(dirname(to));
+    if (!folder || !await tryLink(from, draft)) continue;
+    if (await tryRename(draft, to)) made.add(path);
     // The temporary name is left over if the rename has failed.
-    await calls.unlink(draft);
+    await tryUnlink(draft);
     // The new link has changed the folder's mtime, which must stay the same as in the source.
-    await calls.setMtime(dirname(to), folder.mtime);
+    await setMtime(dirname(to), folder.mtime);
   }
   return made;
 }

@@ -4,17 +4,13 @@
  */
 import { FleetError } from "@/src/base/errors.ts";
 import { type BytePath, bytePath, foldersAbove } from "./byte_paths.ts";
-import { FileCalls } from "./file_calls.ts";
+import { statusOf } from "./file_status.ts";
+import { tryMkdir } from "./path_calls.ts";
 import { find } from "./walk.ts";
 
 /** Use one instance for one list of paths, because it remembers the folders that it has checked. */
 export class InsidePaths {
-  readonly #calls: FileCalls;
   readonly #checkedFolders = new Set<BytePath>();
-
-  constructor(calls: FileCalls) {
-    this.#calls = calls;
-  }
 
   /**
    * Joins a tree and a path that begins with `./`. Returns undefined if the path is malformed, or
@@ -31,8 +27,8 @@ export class InsidePaths {
     const between = foldersAbove(path.slice(1)).reverse().map((folder) => root + folder);
     for (const folder of [root, ...between]) {
       if (this.#checkedFolders.has(folder)) continue;
-      const status = await this.#calls.status(folder);
-      const isFolder = status ? status.isFolder : makesFolders && await this.#calls.mkdir(folder);
+      const status = await statusOf(folder);
+      const isFolder = status ? status.type === "folder" : makesFolders && await tryMkdir(folder);
       if (!isFolder) return undefined;
       this.#checkedFolders.add(folder);
     }
@@ -46,8 +42,7 @@ export async function removeInside(
   paths: readonly BytePath[],
   signal: AbortSignal,
 ): Promise<void> {
-  using calls = new FileCalls();
-  const inside = new InsidePaths(calls);
+  const inside = new InsidePaths();
   const safePaths: BytePath[] = [];
   for (const path of paths) {
     const joined = await inside.join(tree, path);

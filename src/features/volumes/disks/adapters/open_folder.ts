@@ -1,7 +1,6 @@
 /**
  * Changes a folder through its file descriptor, so that a symbolic link cannot lead a write
- * elsewhere. It calls libc, because Deno has no such calls, and none for names as bytes, extended
- * attributes or nanoseconds.
+ * elsewhere.
  */
 import { Buffer } from "node:buffer";
 import { FleetError } from "@/src/base/errors.ts";
@@ -10,70 +9,37 @@ import { MeasuredCommand } from "@/src/adapters/host/progress.ts";
 import { outputOf } from "@/src/adapters/host/child_output.ts";
 import { moveCommand } from "./coreutils.ts";
 import { isLocationAttribute } from "./location_attributes.ts";
+import { type Status, statusIn } from "./file_status.ts";
 import {
+  AT,
   AT_FDCWD,
-  COMMON_CALLS,
   cText,
   ERRNO,
-  errnoAt,
-  namesOfEntries,
+  errorText,
+  libc,
+  namesAt,
   OPEN,
-  SYS_GETDENTS64,
-  SYS_STATX,
-  withErrorNumbers,
-} from "./system_calls.ts";
+  scratch,
+  SCRATCH_BYTES,
+  scratchText,
+} from "./libc.ts";
 
 const OPEN_FLAGS = OPEN.DIRECTORY | OPEN.NO_FOLLOW | OPEN.CLOSE_ON_EXEC;
 /** Such a descriptor pins an entry, and opens no device or pipe. */
 const PIN_FLAGS = OPEN.PATH | OPEN.NO_FOLLOW | OPEN.CLOSE_ON_EXEC;
 /** With `NEW`, a link in the file's place is an error. */
 const CREATE_FLAGS = OPEN.WRITE | OPEN.NEW | OPEN.CLOSE_ON_EXEC;
-const AT_SYMLINK_NOFOLLOW = 0x100;
-const AT_REMOVEDIR = 0x200;
 const W_OK = 2;
 /** The answers of a file system without owners or attributes, such as exFAT. */
 const UNSUPPORTED = [ERRNO.EPERM, ERRNO.ENOTTY, ERRNO.ENOSYS, ERRNO.ENOTSUP];
 const FS_IOC_GETFLAGS = 0x80086601n;
 const FS_NOCOW_FL = 0x800000;
-/** The mask for all classic fields of `struct statx`. */
-const STATX_BASIC = 0x7ff;
-/** The types of entries, by the highest four bits of their mode. */
-const TYPES: Readonly<Record<number, EntryFacts["type"]>> = { 4: "folder", 8: "file", 10: "link" };
-/** The mask for the time in `struct statx`, and its offset. */
-const STATX_MTIME = 0x40;
-const MTIME_OFFSET = 112;
 const SELINUX_LABEL = "security.selinux";
-/** The kernel's limit for an attribute, and for the list of their names. */
-const MAX_ATTRIBUTE_BYTES = 65_536;
 
-function openLibc() {
-  const { __errno_location, strerror, close, ...calls } = Deno.dlopen("libc.so.6", {
-    ...COMMON_CALLS,
-    openat: { parameters: ["i32", "buffer", "i32"], result: "i32" },
-    createat: { name: "openat", parameters: ["i32", "buffer", "i32", "u32"], result: "i32" },
-    faccessat: { parameters: ["i32", "buffer", "i32", "i32"], result: "i32" },
-    renameat: { parameters: ["i32", "buffer", "i32", "buffer"], result: "i32" },
-    fchown: { parameters: ["i32", "u32", "u32"], result: "i32" },
-    fchmod: { parameters: ["i32", "u32"], result: "i32" },
-    futimens: { parameters: ["i32", "buffer"], result: "i32" },
-    ioctl: { parameters: ["i32", "u64", "buffer"], result: "i32" },
-    flistxattr: { parameters: ["i32", "buffer", "usize"], result: "i32" },
-    fgetxattr: { parameters: ["i32", "buffer", "buffer", "usize"], result: "i32" },
-    fsetxattr: { parameters: ["i32", "buffer", "buffer", "usize", "i32"], result: "i32" },
-    fremovexattr: { parameters: ["i32", "buffer"], result: "i32" },
-  }).symbols;
-  return { strerror, close, ...withErrorNumbers(calls, errnoAt(__errno_location())) };
-}
-
-// These two are set when the first folder is opened.
-let libc: ReturnType<typeof openLibc>;
-/** Takes the output of a call. All folders share it, so it must be read before the next call. */
-let scratch: Buffer<ArrayBuffer>;
-
-/** The time from the last call of `statx`. */
-function mtimeInScratch(): string {
-  const nanoseconds = String(scratch.readUInt32LE(MTIME_OFFSET + 8));
-  return `${scratch.readBigInt64LE(MTIME_OFFSET)}.${nanoseconds.padStart(9, "0")}`;
+/** Pads the nanoseconds, so that the time reads as a decimal number. */
+function decimalMtime({ mtime }: Status): string {
+  const [seconds, nanoseconds] = mtime.split(".");
+  return `${seconds}.${nanoseconds!.padStart(9, "0")}`;
 }
 
 /** libc takes seconds and nanoseconds twice: for the access time, and for the mtime. */
@@ -122,9 +88,7 @@ export class OpenFolder {
 
   /** Opens a folder name by name from `/`. A link on the way is an error. */
   static at(path: string): OpenFolder {
-    libc ??= openLibc();
-    scratch ??= Buffer.alloc(MAX_ATTRIBUTE_BYTES);
-    let folder = new OpenFolder(libc.openat(AT_FDCWD, cText("/"), OPEN_FLAGS), "");
+    let folder = new OpenFolder(libc.openat(AT_FDCWD, cText("/"), OPEN_FLAGS, 0), "");
     for (const name of bytePath(path).split("/").filter((name) => name !== "")) {
       using outer = folder;
       folder = outer.#open(name, [])!;
@@ -143,7 +107,7 @@ export class OpenFolder {
 
   /** Returns undefined for the error numbers in `allowed`, and throws for all others. */
   #open(name: string, allowed: readonly number[]): OpenFolder | undefined {
-    const fd = libc.openat(this.#fd, cText(name), OPEN_FLAGS);
+    const fd = libc.openat(this.#fd, cText(name), OPEN_FLAGS, 0);
     return this.#check(fd, name, allowed) ? new OpenFolder(fd, `${this.#path}/${name}`) : undefined;
   }
 
@@ -155,14 +119,9 @@ export class OpenFolder {
 
   /** The names of the folder's entries, without `.` and `..`. */
   names(): string[] {
-    // A listing moves its descriptor's position, so it gets one of its own.
-    using listed = this.#open(".", [])!;
-    const names: string[] = [];
-    while (true) {
-      const count = libc.getdents64(SYS_GETDENTS64, listed.#fd, scratch, scratch.length);
-      if (!this.#check(count, "", [ERRNO.ENOENT]) || count === 0) return names;
-      names.push(...namesOfEntries(scratch.subarray(0, count)));
-    }
+    const names = namesAt(this.#fd);
+    if (typeof names === "number") throw this.#failure("", errorText(-names));
+    return names;
   }
 
   /** Renames an entry into the folder `to`. Does nothing if the entry is gone. */
@@ -195,36 +154,27 @@ export class OpenFolder {
 
   /** Describes an entry, and a link as itself. Undefined if there is none. */
   factsOf(name: string): EntryFacts | undefined {
-    const result = libc.statx(
-      SYS_STATX,
-      this.#fd,
-      cText(name),
-      AT_SYMLINK_NOFOLLOW,
-      STATX_BASIC,
-      scratch,
-    );
-    if (!this.#check(result, name, [ERRNO.ENOENT])) return undefined;
-    // The numbers are offsets in `struct statx`.
-    const mode = scratch.readUInt16LE(28);
+    const status = statusIn(this.#fd, name);
+    if (typeof status === "number") return void this.#check(status, name, [ERRNO.ENOENT]);
     return {
-      type: TYPES[mode >> 12] ?? "other",
-      uid: scratch.readUInt32LE(20),
-      gid: scratch.readUInt32LE(24),
-      mode: mode & 0o7777,
-      inode: scratch.readBigUInt64LE(32),
-      size: Number(scratch.readBigUInt64LE(40)),
-      mtime: mtimeInScratch(),
+      type: status.type,
+      uid: status.uid,
+      gid: status.gid,
+      mode: status.mode & 0o7777,
+      inode: BigInt(status.inode),
+      size: status.entryBytes,
+      mtime: decimalMtime(status),
     };
   }
 
   /** Opens a regular file. It fails for anything else, without opening it. */
   openFile(name: string): OpenFile {
-    const pin = libc.openat(this.#fd, cText(name), PIN_FLAGS);
+    const pin = libc.openat(this.#fd, cText(name), PIN_FLAGS, 0);
     this.#check(pin, name, []);
     try {
       const handle = `/proc/self/fd/${pin}`;
       if (!Deno.statSync(handle).isFile) throw this.#failure(name, "it has just changed");
-      return this.#asFile(libc.openat(AT_FDCWD, cText(handle), OPEN.CLOSE_ON_EXEC), name);
+      return this.#asFile(libc.openat(AT_FDCWD, cText(handle), OPEN.CLOSE_ON_EXEC, 0), name);
     } finally {
       libc.close(pin);
     }
@@ -232,7 +182,7 @@ export class OpenFolder {
 
   /** Creates an empty file. It fails if anything has the name. */
   createFile(name: string): OpenFile {
-    return this.#asFile(libc.createat(this.#fd, cText(name), CREATE_FLAGS, 0o600), name);
+    return this.#asFile(libc.openat(this.#fd, cText(name), CREATE_FLAGS, 0o600), name);
   }
 
   /** The calls for owners and attributes work on any descriptor, so files use this class too. */
@@ -249,16 +199,16 @@ export class OpenFolder {
 
   /** Where a symbolic link leads. */
   readLink(name: string): string {
-    const size = libc.readlinkat(this.#fd, cText(name), scratch, BigInt(scratch.length));
+    const size = libc.readlinkat(this.#fd, cText(name), scratch, SCRATCH_BYTES);
     this.#check(size, name, []);
-    return scratch.toString("latin1", 0, size);
+    return scratchText(size);
   }
 
   createLink(name: string, target: string, { uid, gid, mtime }: FolderFacts): void {
     const link = cText(name);
     this.#check(libc.symlinkat(cText(target), this.#fd, link), name, []);
-    this.#check(libc.fchownat(this.#fd, link, uid, gid, AT_SYMLINK_NOFOLLOW), name, UNSUPPORTED);
-    const result = libc.utimensat(this.#fd, link, timesOf(mtime), AT_SYMLINK_NOFOLLOW);
+    this.#check(libc.fchownat(this.#fd, link, uid, gid, AT.NO_FOLLOW), name, UNSUPPORTED);
+    const result = libc.utimensat(this.#fd, link, timesOf(mtime), AT.NO_FOLLOW);
     this.#check(result, name, UNSUPPORTED);
   }
 
@@ -280,7 +230,7 @@ export class OpenFolder {
 
   removeIfEmpty(name: string): void {
     const allowed = [ERRNO.ENOENT, ERRNO.ENOTEMPTY, ERRNO.EEXIST, ERRNO.EBUSY];
-    this.#check(libc.unlinkat(this.#fd, cText(name), AT_REMOVEDIR), name, allowed);
+    this.#check(libc.unlinkat(this.#fd, cText(name), AT.REMOVE_FOLDER), name, allowed);
   }
 
   /**
@@ -310,8 +260,9 @@ export class OpenFolder {
   }
 
   get mtime(): string {
-    this.#check(libc.statx(SYS_STATX, this.#fd, cText("."), 0, STATX_MTIME, scratch), "", []);
-    return mtimeInScratch();
+    const status = statusIn(this.#fd, "");
+    if (typeof status === "number") throw this.#failure("", errorText(-status));
+    return decimalMtime(status);
   }
 
   set mtime(text: string) {
@@ -325,7 +276,7 @@ export class OpenFolder {
       this.#check(libc.fremovexattr(this.#fd, cText(name)), "", [ERRNO.ENODATA, ...UNSUPPORTED]);
     }
     for (const name of wanted.map(cText)) {
-      const size = libc.fgetxattr(from!.#fd, name, scratch, BigInt(scratch.length));
+      const size = libc.fgetxattr(from!.#fd, name, scratch, SCRATCH_BYTES);
       if (!from!.#check(size, "", [ERRNO.ENODATA])) continue;
       this.#check(libc.fsetxattr(this.#fd, name, scratch, BigInt(size), 0), "", UNSUPPORTED);
     }
@@ -333,8 +284,8 @@ export class OpenFolder {
 
   /** The folder's SELinux label; undefined if it has none. */
   get label(): string | undefined {
-    const size = libc.fgetxattr(this.#fd, cText(SELINUX_LABEL), scratch, BigInt(scratch.length));
-    return size > 0 ? scratch.toString("latin1", 0, size) : undefined;
+    const size = libc.fgetxattr(this.#fd, cText(SELINUX_LABEL), scratch, SCRATCH_BYTES);
+    return size > 0 ? scratchText(size) : undefined;
   }
 
   /** Gives an entry an SELinux label. If the disk or the policy refuses, it keeps its own. */
@@ -344,9 +295,9 @@ export class OpenFolder {
   }
 
   #attributeNames(): string[] {
-    const size = libc.flistxattr(this.#fd, scratch, BigInt(scratch.length));
+    const size = libc.flistxattr(this.#fd, scratch, SCRATCH_BYTES);
     if (!this.#check(size, "", UNSUPPORTED)) return [];
-    return scratch.toString("latin1", 0, size).split("\0")
+    return scratchText(size).split("\0")
       .filter((name) => name !== "" && !isLocationAttribute(name));
   }
 
@@ -359,7 +310,7 @@ export class OpenFolder {
     if (result >= 0) return true;
     const code = -result;
     if (allowed.includes(code)) return false;
-    const reason = Deno.UnsafePointerView.getCString(libc.strerror(code)!);
+    const reason = errorText(code);
     const hint = code === ERRNO.EPERM
       ? "; if it or its folder is append-only, run chattr -a on that"
       : "";

@@ -12,7 +12,7 @@ import type { LoneMount } from "@/src/adapters/lone_sqlite/lone_mounts.ts";
 import { readCommits } from "@/src/adapters/lone_sqlite/write_ahead_log.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { resolvePath } from "../../disks/adapters/mounts.ts";
-import { OPEN } from "../../disks/adapters/system_calls.ts";
+import { OPEN } from "../../disks/adapters/libc.ts";
 
 const ENDINGS = ["-wal", "-shm", "-journal"] as const;
 

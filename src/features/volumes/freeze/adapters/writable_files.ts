@@ -3,7 +3,7 @@
  * Such a file can change through a memory mapping, of which the kernel sends no notification.
  */
 import type { BytePath } from "../../disks/adapters/byte_paths.ts";
-import { FileCalls } from "../../disks/adapters/file_calls.ts";
+import { statusOf } from "../../disks/adapters/file_status.ts";
 import { find } from "../../disks/adapters/walk.ts";
 
 /**
@@ -38,10 +38,9 @@ export interface WritableFile {
  */
 export async function openFiles(signal: AbortSignal): Promise<Map<string, WritableFile>> {
   const files = new Map<string, { links: string[]; isMapped: boolean }>();
-  using calls = new FileCalls();
   for (const { link } of await writableLinks(signal)) {
     signal.throwIfAborted();
-    const id = (await calls.status(link, { follows: true }))?.id;
+    const id = (await statusOf(link, { follows: true }))?.id;
     if (!id) continue;
     const file = files.get(id) ?? { links: [], isMapped: false };
     file.links.push(link);

@@ -5,7 +5,8 @@
  */
 import { abortable } from "@/src/base/abortable.ts";
 import { type BytePath, bytePath, textPath } from "../../disks/adapters/byte_paths.ts";
-import { FileCalls } from "../../disks/adapters/file_calls.ts";
+import { statusOf } from "../../disks/adapters/file_status.ts";
+import { awaitWriteCalls } from "../../disks/adapters/path_calls.ts";
 import { MARGIN_MS, mountsOf } from "../../disks/adapters/file_systems.ts";
 import { mountOf, readMounts } from "../../disks/adapters/mounts.ts";
 import { type Entry, walk } from "../../disks/adapters/walk.ts";
@@ -69,12 +70,11 @@ export class WriteBarrier {
   }
 
   async #waitFor(ids: readonly string[]): Promise<void> {
-    using calls = new FileCalls();
     for (const id of ids) {
       // Any descriptor can be the writer's, and each of the others can be another file by now.
       for (const link of this.#open.get(id)!.links) {
-        const status = await calls.status(link, { follows: true });
-        if (status?.id === id) await calls.awaitWriteCalls(link);
+        const status = await statusOf(link, { follows: true });
+        if (status?.id === id) await awaitWriteCalls(link);
       }
     }
   }

@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { exists } from "../../disks/adapters/folders.ts";
 import { finishKeeping } from "../../copies/adapters/rotate_copies.ts";
-import { libc } from "./files/libc.ts";
+import { libc } from "../../disks/adapters/libc.ts";
 import { describeTree, withFolder } from "@/tests/support/changing_trees.ts";
 import { DROP_WRITES } from "@/tests/support/drop_writes.ts";
 import { needing } from "@/tests/support/needs.ts";

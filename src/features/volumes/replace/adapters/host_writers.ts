@@ -6,7 +6,7 @@ import { FleetError } from "@/src/base/errors.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { EngineVolumes, LocalVolume } from "../../inventory/adapters/engine_volumes.ts";
 import { below, bytePath, textPath } from "../../disks/adapters/byte_paths.ts";
-import { FileCalls } from "../../disks/adapters/file_calls.ts";
+import { statusOf } from "../../disks/adapters/file_status.ts";
 import { writableLinks } from "../../freeze/adapters/writable_files.ts";
 import { withOwnPaths } from "./own_paths.ts";
 import { realPath } from "../../disks/adapters/path_facts.ts";
@@ -35,7 +35,6 @@ export async function hostWrites(
   const roots = data.map(({ name, folder }) => ({ name, root: bytePath(realPath(folder)) }));
   const writes: HostWrite[] = [];
   let containers: readonly { readonly Id: string }[] | undefined;
-  using calls = new FileCalls();
   // Each `link`, such as `/proc/PID/fd/3`, leads to a file that fleet may find at `path`.
   for (const { link, path } of await withOwnPaths(await writableLinks(signal))) {
     for (const { name, root } of roots) {
@@ -44,8 +43,8 @@ export async function hostWrites(
       // fleet keeps work folders inside the data. Their files are no data.
       if (inner.split("/").some(isWorkName)) continue;
       // The same path can be another file in the mount namespace of the process.
-      const open = await calls.status(link, { follows: true });
-      if (!open?.isFile || open.id !== (await calls.status(path))?.id) continue;
+      const open = await statusOf(link, { follows: true });
+      if (open?.type !== "file" || open.id !== (await statusOf(path))?.id) continue;
       containers ??= await engine.containers(true, signal);
       const pid = link.split("/")[2];
       const status = await readProcFile(`${pid}/status`);

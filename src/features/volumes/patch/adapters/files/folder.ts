@@ -8,23 +8,27 @@ import { type BytePath, bytePath, textPath } from "../../../disks/adapters/byte_
 import { isWorkName } from "../../../disks/adapters/work_folder_names.ts";
 import { isLocationAttribute } from "../../../disks/adapters/location_attributes.ts";
 import {
+  AT,
   AT_FDCWD,
   cText,
   ERRNO,
-  namesOfEntries,
+  libc,
+  libcInThread,
+  namesAt,
   OPEN,
-  SYS_GETDENTS64,
-} from "../../../disks/adapters/system_calls.ts";
-import { check, libc, scratch, SYS_MKNODAT } from "./libc.ts";
+  scratch,
+  SCRATCH_BYTES,
+  scratchText,
+  SYS_MKNODAT,
+} from "../../../disks/adapters/libc.ts";
+import { check } from "./failed_calls.ts";
 import { OpenFile } from "./open_file.ts";
-import { type Facts, type Status, statusAt } from "./status.ts";
+import { type Facts, statusAt } from "./status.ts";
+import type { Status } from "../../../disks/adapters/file_status.ts";
 
 const FOLDER_FLAGS = OPEN.DIRECTORY | OPEN.CLOSE_ON_EXEC;
-const AT_SYMLINK_NOFOLLOW = 0x100;
-const AT_REMOVEDIR = 0x200;
 /** In place of nanoseconds, this stands for the present time. */
 const UTIME_NOW = (1n << 30n) - 1n;
-const SCRATCH_BYTES = BigInt(scratch.length);
 
 export class Folder {
   readonly #fd: number;
@@ -56,13 +60,10 @@ export class Folder {
 
   /** The names of all entries, without fleet's work folders. */
   names(): BytePath[] {
-    const names: BytePath[] = [];
-    libc.lseek(this.#fd, 0n, 0);
-    while (true) {
-      const count = libc.getdents64(SYS_GETDENTS64, this.#fd, scratch, scratch.length);
-      if (!check(count, this.path, [ERRNO.ENOENT]) || count === 0) return names;
-      names.push(...namesOfEntries(scratch.subarray(0, count)).filter((name) => !isWorkName(name)));
-    }
+    const names = namesAt(this.#fd);
+    if (typeof names !== "number") return names.filter((name) => !isWorkName(name));
+    check(names, this.path);
+    return [];
   }
 
   status(name: BytePath): Status | undefined {
@@ -76,13 +77,13 @@ export class Folder {
     if (type !== "link") return facts;
     const size = libc.readlinkat(this.#fd, cText(name), scratch, SCRATCH_BYTES);
     const isRead = this.#check(size, name, [ERRNO.ENOENT, ERRNO.EINVAL]);
-    return { ...facts, target: isRead ? scratch.toString("latin1", 0, size) : "." };
+    return { ...facts, target: isRead ? scratchText(size) : "." };
   }
 
   setFacts(name: BytePath, { uid, gid, mode, mtime, attributes }: Facts): void {
     const entry = cText(name);
     // A change of the owner removes capabilities and the bit setuid, so it comes first.
-    this.#check(libc.fchownat(this.#fd, entry, uid, gid, AT_SYMLINK_NOFOLLOW), name);
+    this.#check(libc.fchownat(this.#fd, entry, uid, gid, AT.NO_FOLLOW), name);
     const handle = this.#handleOf(name);
     const wanted = new Set(attributes.map(({ name }) => name));
     // A new entry inherits access lists from its folder.
@@ -158,18 +159,21 @@ export class Folder {
 
   /** Removes an entry. A folder must be empty. */
   remove(name: BytePath, { type }: Status): void {
-    this.#check(libc.unlinkat(this.#fd, cText(name), type === "folder" ? AT_REMOVEDIR : 0), name);
+    this.#check(
+      libc.unlinkat(this.#fd, cText(name), type === "folder" ? AT.REMOVE_FOLDER : 0),
+      name,
+    );
   }
 
   /** Writes everything on the folder's file system to the disk. Returns false after an error. */
   async flushDisk(): Promise<boolean> {
-    return await libc.syncfs(this.#fd) === 0;
+    return await libcInThread.syncfs(this.#fd) === 0;
   }
 
   #setTime(name: BytePath, mtime: string): void {
     // Some FUSE file systems ignore an mtime that comes without an access time.
     const times = new BigInt64Array([0n, UTIME_NOW, ...mtime.split(".").map(BigInt)]);
-    this.#check(libc.utimensat(this.#fd, cText(name), times, AT_SYMLINK_NOFOLLOW), name);
+    this.#check(libc.utimensat(this.#fd, cText(name), times, AT.NO_FOLLOW), name);
   }
 
   #setAttribute(name: BytePath, attribute: Facts["attributes"][number]): void {
@@ -189,14 +193,14 @@ export class Folder {
     return this.#attributeNames(name).sort().flatMap((attribute) => {
       const size = libc.lgetxattr(this.#handleOf(name), cText(attribute), scratch, SCRATCH_BYTES);
       if (!this.#check(size, name, [ERRNO.ENOENT, ERRNO.ENODATA])) return [];
-      return [{ name: attribute, value: scratch.toString("latin1", 0, size) }];
+      return [{ name: attribute, value: scratchText(size) }];
     });
   }
 
   #attributeNames(name: BytePath): BytePath[] {
     const size = libc.llistxattr(this.#handleOf(name), scratch, SCRATCH_BYTES);
     if (!this.#check(size, name, [ERRNO.ENOENT, ERRNO.ENOTSUP, ERRNO.ENOSYS])) return [];
-    return scratch.toString("latin1", 0, size).split("\0")
+    return scratchText(size).split("\0")
       .filter((attribute) => attribute !== "" && !isLocationAttribute(attribute));
   }
 

@@ -2,9 +2,10 @@
 import { Buffer } from "node:buffer";
 import type { BytePath } from "../../../disks/adapters/byte_paths.ts";
 import { mayReportFalseHoles } from "../../../disks/adapters/false_holes.ts";
-import { ERRNO } from "../../../disks/adapters/system_calls.ts";
-import { check, libc } from "./libc.ts";
-import { type Status, statusAt } from "./status.ts";
+import { ERRNO, libc, libcInThread } from "../../../disks/adapters/libc.ts";
+import { check } from "./failed_calls.ts";
+import { statusAt } from "./status.ts";
+import type { Status } from "../../../disks/adapters/file_status.ts";
 
 const SEEK_DATA = 3;
 const SEEK_HOLE = 4;
@@ -113,7 +114,7 @@ export class OpenFile {
 
   /** Makes this file a clone of the other. Returns false if the disk cannot. */
   async cloneFrom(other: OpenFile): Promise<boolean> {
-    return await libc.ioctl(this.#fd, FICLONE, other.#fd) === 0;
+    return await libcInThread.ioctl(this.#fd, FICLONE, other.#fd) === 0;
   }
 
   /**

@@ -1,10 +1,9 @@
 import assert from "node:assert/strict";
 import { withFolder } from "@/tests/support/changing_trees.ts";
 import { copyCommand } from "../../../disks/adapters/coreutils.ts";
-import { ERRNO } from "../../../disks/adapters/system_calls.ts";
+import { ERRNO, libc } from "../../../disks/adapters/libc.ts";
 import { needing } from "@/tests/support/needs.ts";
 import { Folder } from "./folder.ts";
-import { libc } from "./libc.ts";
 
 const MIB = 1024 * 1024;
 

@@ -7,7 +7,7 @@ import { FleetError } from "@/src/base/errors.ts";
 import { below, type BytePath, bytePath } from "../../../disks/adapters/byte_paths.ts";
 import { isWorkName } from "../../../disks/adapters/work_folder_names.ts";
 import { Folder } from "./folder.ts";
-import type { Status } from "./status.ts";
+import type { Status } from "../../../disks/adapters/file_status.ts";
 
 /** The top of one tree. */
 export interface Root {

@@ -1,6 +1,7 @@
 /** An entry of the source that is being sent, and its rows in the index. */
 import type { BytePath } from "../../../disks/adapters/byte_paths.ts";
-import { type Facts, keyOfFacts, type Status } from "../files/status.ts";
+import { type Facts, keyOfFacts } from "../files/status.ts";
+import type { Status } from "../../../disks/adapters/file_status.ts";
 import type { Row } from "./copy_index.ts";
 import type { Source } from "./source.ts";
 

@@ -1,6 +1,7 @@
 /** Sends the orders that make the target's entries equal to the due ones, and updates the index. */
 import type { BytePath } from "../../../disks/adapters/byte_paths.ts";
-import { keyOfFacts, type Status } from "../files/status.ts";
+import { keyOfFacts } from "../files/status.ts";
+import type { Status } from "../../../disks/adapters/file_status.ts";
 import { parentOf, partOf } from "../files/trees.ts";
 import type { Clones } from "./clones.ts";
 import { type DuePath, RANKS } from "./copy_index.ts";

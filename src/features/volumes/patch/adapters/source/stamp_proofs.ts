@@ -1,7 +1,7 @@
 /** Decides whether the stamp of an entry that is about to be read will prove it unchanged later. */
 import { MARGIN_MS } from "../../../disks/adapters/file_systems.ts";
 import { WriteBarrier } from "../../../freeze/adapters/write_barrier.ts";
-import type { Status } from "../files/status.ts";
+import type { Status } from "../../../disks/adapters/file_status.ts";
 
 /**
  * Whether the next change will give the entry another ctime. Timestamps are coarse, so a recent one

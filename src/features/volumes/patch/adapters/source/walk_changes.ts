@@ -4,7 +4,7 @@
  */
 import { FleetError } from "@/src/base/errors.ts";
 import { type BytePath, outermost, textPath } from "../../../disks/adapters/byte_paths.ts";
-import type { Status } from "../files/status.ts";
+import type { Status } from "../../../disks/adapters/file_status.ts";
 import { parentOf, partOf, type Spot } from "../files/trees.ts";
 import { RANKS, type Row } from "./copy_index.ts";
 import type { Source } from "./source.ts";

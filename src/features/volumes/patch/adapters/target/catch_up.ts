@@ -4,7 +4,7 @@
  */
 import type { BytePath } from "../../../disks/adapters/byte_paths.ts";
 import type { Range } from "../files/open_file.ts";
-import type { Status } from "../files/status.ts";
+import type { Status } from "../../../disks/adapters/file_status.ts";
 import { MIN_BUSY_BYTES } from "../messages.ts";
 import type { Trees } from "../files/trees.ts";
 import type { LagNote } from "./lag.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { withErrorNumbers } from "./system_calls.ts";
+import { withErrorNumbers } from "./libc.ts";
 
 const [ENOENT, EIO, EAGAIN] = [2, 5, 11];
 
