@@ -6,7 +6,7 @@ import { NodeVolumes } from "@/src/features/volumes/node_volumes/node_volumes.ad
 import { OneContainer, withBackups } from "../support/backup_node.ts";
 import { withFolder } from "../support/changing_trees.ts";
 import { printTable, timed } from "./figures.ts";
-import { PatchPair } from "@/tests/support/patch_pair.ts";
+import { PatchPair } from "../support/patch_pair.ts";
 
 const FILES = Number(Deno.env.get("FILES") ?? 150_000);
 /** Names some of the rows, such as `backup,move`. */

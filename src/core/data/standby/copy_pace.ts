@@ -51,7 +51,7 @@ export function paceOfVolume(
  * @param costs of the last two copies, newest first
  * @param targetCount how many nodes get a copy. Each copy freezes the app anew.
  */
-export function copyPace(
+function copyPace(
   chosenMs: number,
   [last = NO_COST, before = NO_COST]: readonly CopyCost[],
   targetCount: number = 1,

@@ -167,7 +167,7 @@ Deno.test("a new copy replaces the one before, and can become the volume's data"
 
 Deno.test("a volume that is larger than the free space is refused before any data is sent", async () => {
   await withNode(async (_, root) => {
-    const fetched = checkSpace("data", { own: root, folder: root, bytes: 1e16, held: [] });
+    const fetched = checkSpace("data", { own: root, folder: root, bytes: 1e16 });
     await assert.rejects(fetched, /volume data needs 10000000\.\d GB, and its disk has .* free/);
   });
 });
@@ -334,7 +334,7 @@ withMounts.test("data that fills its new node's disk is removed there, and the m
         await fill(`${from}/volumes/data/_data`, "x".repeat(20_000_000));
         const fetching = send(source, target, "incoming", { continues: false });
         await assert.rejects(fetching, { kind: "invalid", message: /make room on it$/ });
-        assert.deepEqual(namesIn(`${small}/${namesIn(small)}`), []);
+        assert.deepEqual(namesIn(`${small}/${namesIn(small)}`), ["lag"]);
       } finally {
         await new Deno.Command("umount", { args: [small] }).output();
       }

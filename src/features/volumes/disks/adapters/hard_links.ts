@@ -13,7 +13,7 @@ import type { Entry } from "./walk.ts";
 /**
  * How many paths are remembered, at about 300 bytes each. Further files are copied for each part.
  */
-export const MAX_NAMES = 500_000;
+const MAX_NAMES = 500_000;
 
 /**
  * A hard link at `path` to the file `first` of the earlier part `part`. Both paths begin with `./`.

@@ -1,6 +1,6 @@
 /** File names and notes in the own folder. A note survives a power cut. */
 import { createHash } from "node:crypto";
-import { basename, dirname } from "node:path";
+import { dirname } from "node:path";
 import { isFolder } from "@/src/model/data/task_data.ts";
 import { syncDirectory } from "@/src/adapters/host/replace_file.ts";
 import { exists, namesIn } from "./folders.ts";
@@ -40,13 +40,6 @@ export function contentOf(tree: string, name: string): string {
   const [file, ...others] = namesIn(inner).map((entry) => `${inner}/${entry}`);
   const isAlone = file !== undefined && others.length === 0 && namesIn(tree).length === 1;
   return isAlone && Deno.lstatSync(file).isFile ? file : tree;
-}
-
-/** Renames a folder or a single file to `tree`, in the form that {@link contentOf} reads. */
-export function storeAs(path: string, tree: string): void {
-  if (Deno.lstatSync(path).isDirectory) return Deno.renameSync(path, tree);
-  Deno.mkdirSync(`${tree}/${SINGLE_FILE}`, { recursive: true });
-  Deno.renameSync(path, `${tree}/${SINGLE_FILE}/${basename(path)}`);
 }
 
 /** Returns undefined if the note is missing or cannot be read. */

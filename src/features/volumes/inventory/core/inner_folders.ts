@@ -7,7 +7,7 @@ import { currentUses, stackOfUse } from "@/src/core/data/location/current_data.t
 import { placeOn } from "@/src/core/data/location/places.ts";
 import { serviceOfSlot } from "@/src/core/data/location/task_data.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
-import { versionsInUse } from "@/src/features/stacks/versions/model/stack_lookups.ts";
+import { storedStack, versionsInUse } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import { isFolder, isInside } from "@/src/model/data/task_data.ts";
 import type { Volume, VolumeMove } from "@/src/model/data/volume.ts";
 import type { View } from "@/src/model/view.ts";
@@ -42,7 +42,7 @@ function ownersOf(view: View, volume: Volume | undefined, nodeId: string): strin
 }
 
 function dataFoldersOn(view: View, nodeId: string, except: readonly string[]): OwnedFolder[] {
-  const exists = (app: string) => view.get("stack", app) ?? view.byName("service", app);
+  const exists = (app: string) => storedStack(view, app) ?? view.byName("service", app);
   return [...view.all("volume")]
     .filter(({ ID }) => isFolder(ID) && !except.includes(ID))
     .flatMap((volume) => {

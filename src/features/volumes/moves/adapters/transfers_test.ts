@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { MOVED_KEPT_MS } from "@/src/model/data/volume.ts";
 import { must } from "@/src/adapters/lab_hosts/process.ts";
 import { exists, namesIn } from "../../disks/adapters/folders.ts";
-import { NodeVolumes } from "../../node_volumes/node_volumes.adapters.ts";
+import type { NodeVolumes } from "../../node_volumes/node_volumes.adapters.ts";
 import { keyOf, writeNote } from "../../disks/adapters/own_folder.ts";
 import { needing } from "@/tests/support/needs.ts";
 import { landingOf } from "../../copies/adapters/kept_copies.ts";

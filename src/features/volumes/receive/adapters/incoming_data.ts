@@ -1,6 +1,6 @@
 /**
- * Receives volume data from other nodes and from backups, for moves, restores and standby copies.
- * The data arrives in a landing, so nothing here touches data that is in use.
+ * Receives volume data from other nodes, for moves and standby copies. The data arrives in
+ * a landing, so nothing here touches data that is in use.
  */
 import type { CopyLosses } from "@/src/model/data/data_loss.ts";
 import { dirname } from "node:path";
@@ -12,20 +12,17 @@ import { distrustMarker } from "../../patch/adapters/target/markers.ts";
 import { expireAside } from "../../set_aside/adapters/entries.ts";
 import { Channel } from "../../transfer/adapters/framed_channel.ts";
 import { connectWithTicket } from "../../transfer/adapters/transfer_listener.ts";
-import { exists, flush } from "../../disks/adapters/folders.ts";
+import { exists } from "../../disks/adapters/folders.ts";
 import { keepCopies } from "../../copies/adapters/rotate_copies.ts";
-import { type CopyFacts, removeCopy } from "../../copies/adapters/kept_copies.ts";
-import { leftoverSource } from "./leftover_source.ts";
+import type { CopyFacts } from "../../copies/adapters/kept_copies.ts";
 import type { LocalData } from "../../inventory/adapters/local_data.ts";
-import { keyOf, storeAs, writeNote } from "../../disks/adapters/own_folder.ts";
+import { keyOf, writeNote } from "../../disks/adapters/own_folder.ts";
 import type { FetchAll, Store } from "./receive_requests.ts";
-import { bytePath } from "../../disks/adapters/byte_paths.ts";
 import type { Replacer } from "../../replace/adapters/replacer.ts";
-import type { Source } from "../../replace/adapters/source.ts";
 import type { Stores } from "./incoming_stores.ts";
 import { type LandingContext, type NamedLanding, prepareLanding } from "./landings.ts";
 
-/** Fetches data into the stores `incoming` (moves and restores) and `copies` (standby copies). */
+/** Fetches data into the stores `incoming` (moves) and `copies` (standby copies). */
 export class DataFetcher {
   readonly #stores: Stores;
   readonly #landingContext: LandingContext;
@@ -33,36 +30,6 @@ export class DataFetcher {
   constructor(stores: Stores, replacer: Replacer, data: LocalData) {
     this.#stores = stores;
     this.#landingContext = { stores, replacer, localData: data };
-  }
-
-  /**
-   * Fetches one volume or folder from a backup, and returns the size of its files.
-   * `ReceivedData.adopt` then puts the data in place.
-   * @throws FleetError not-found; unavailable without enough space
-   */
-  fill(name: string, source: Source, caller: AbortSignal): Promise<number> {
-    return this.#stores.withLock(name, "incoming", caller, async (signal) => {
-      const { from, pieces = {} } = source.origins.get(name) ?? {};
-      if (from === undefined || Object.keys(pieces).length > 1) throw source.lacks(name);
-      const directory = await this.#stores.directory("incoming", name, signal);
-      // An earlier attempt may have left files here.
-      await removeCopy(directory);
-      try {
-        const part = { name, continues: false };
-        const landing = await prepareLanding(this.#landingContext, part, "incoming", signal);
-        return await writeFromSource(landing, source, from, signal);
-      } catch (error) {
-        // The disk may be full, and the next attempt starts from the beginning anyway.
-        await removeCopy(directory).catch(() => {});
-        throw error;
-      }
-    });
-  }
-
-  /** Like {@link fill}, from the old data that this node has set aside under this `id`. */
-  async fillFromAside(name: string, id: string, signal: AbortSignal): Promise<number> {
-    const own = await this.#stores.ownFolder(signal);
-    return await this.fill(name, leftoverSource(own, new Map([[name, id]])), signal);
   }
 
   /**
@@ -149,29 +116,3 @@ function partOf({ name, directory, olderCopy }: NamedLanding, store: Store): Nam
 /** Notes that all of a move's data has arrived. */
 const noteArrival = (own: string, name: string, facts: CopyFacts): void =>
   writeNote(`${own}/incoming/${keyOf(own, name)}/note.json`, { current: facts });
-
-/** Writes the path `from` of a backup or of set-aside data to `next`. Returns its size in bytes. */
-async function writeFromSource(
-  landing: NamedLanding,
-  source: Source,
-  from: string,
-  signal: AbortSignal,
-): Promise<number> {
-  let bytes = 0;
-  await source.list(from, (entry) => bytes += entry.bytes, signal);
-  try {
-    await landing.checkSpace(bytes);
-  } catch {
-    // The data can need less room than the sum of its files' sizes.
-    const leastBytes = await source.leastBytes?.(signal) ?? bytes;
-    await landing.checkSpace(Math.min(bytes, leastBytes));
-  }
-  const root = await Deno.makeTempDir({ dir: landing.directory, prefix: "restored-" });
-  await source.write([bytePath(from)], root, signal);
-  // The source writes the data under its full path. No link in it may lead out of `root`.
-  const written = root + from;
-  if (!exists(written) || Deno.realPathSync(written) !== written) throw source.lacks(landing.name);
-  storeAs(written, `${landing.directory}/next`);
-  await flush(root);
-  return bytes;
-}

@@ -15,7 +15,6 @@ import {
   ownOf,
   type Store,
 } from "./receive_requests.ts";
-import { checkSpace } from "./space.ts";
 import { checkReplaceable } from "../../replace/adapters/read_only_paths.ts";
 import { makeWorkFolder, newWorkPath, workParentFor } from "../../disks/adapters/work_folders.ts";
 import { below } from "../../disks/adapters/byte_paths.ts";
@@ -30,7 +29,6 @@ export interface NamedLanding {
   readonly directory: string;
   /** An older copy of the same data. Unchanged files are hard-linked from it; it never changes. */
   readonly olderCopy: string | undefined;
-  readonly checkSpace: (bytes: number) => Promise<void>;
 }
 
 export interface LandingContext {
@@ -59,18 +57,11 @@ export async function prepareLanding(
   const folder = store === "incoming"
     ? await ensureLanding(context, directory, name, path, signal)
     : directory;
-  const next = `${folder}/next`;
   const own = ownOf(directory);
   const standbyCopy = `${own}/copies/${basename(directory)}/current`;
   // `continues` says that this node's standby copy is an older state of the incoming data.
   const olderCopy = continues ? firstFolder(standbyCopy) : undefined;
-  return {
-    name,
-    directory: folder,
-    olderCopy,
-    // The trees `held` have much of the data already, so that much needs no new room.
-    checkSpace: (bytes) => checkSpace(name, { own, folder, bytes, held: [next, standbyCopy] }),
-  };
+  return { name, directory: folder, olderCopy };
 }
 
 /**

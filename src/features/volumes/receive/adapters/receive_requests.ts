@@ -8,7 +8,7 @@ import { exists, removeTree } from "../../disks/adapters/folders.ts";
 import { landingOf, removeCopy, setCopyAside } from "../../copies/adapters/kept_copies.ts";
 
 /**
- * Where received data is stored: `incoming` is for moves and restores, and `copies` is for standby
+ * Where received data is stored: `incoming` is for moves, and `copies` is for standby
  * copies, which are used if the node with the data is lost.
  */
 export type Store = "incoming" | "copies";

@@ -6,7 +6,7 @@ import { FleetError } from "@/src/base/errors.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import { DataFetcher } from "./incoming_data.ts";
 import { Stores } from "./incoming_stores.ts";
-import type { EngineVolumes, LocalVolume } from "../../inventory/adapters/engine_volumes.ts";
+import type { EngineVolumes } from "../../inventory/adapters/engine_volumes.ts";
 import { exists } from "../../disks/adapters/folders.ts";
 import { EarlySeparation } from "../../copies/adapters/early_separation.ts";
 import { copyState } from "../../copies/adapters/copy_state.ts";
@@ -131,17 +131,6 @@ export class ReceivedData {
     const paths = await Promise.all(names.map(pathOf));
     const isAdopted = (path: string) => adopted.some((outer) => isWithin(path, outer));
     return names.filter((_, i) => !isAdopted(paths[i]!));
-  }
-
-  /** Like {@link adoptAll}, for one name. */
-  async adopt(
-    name: string,
-    store: Store,
-    labels: LocalVolume["labels"],
-    signal: AbortSignal,
-    at: string = new Date().toISOString(),
-  ): Promise<void> {
-    await this.adoptAll("replace", store, { at, parts: [{ name, labels }] }, signal);
   }
 
   /**
