@@ -1,6 +1,6 @@
 import { nameOf } from "@/src/core/stack/naming.ts";
 import type { StackFile } from "@/src/core/stack/stack_file.ts";
-import { unnamedVolumes } from "@/src/core/stack/convert/unnamed_volumes.ts";
+import { keptVolumes } from "@/src/core/stack/convert/unnamed_volumes.ts";
 import { stackService } from "@/src/model/stacks/compose_labels.ts";
 import { down } from "../project/down.ts";
 import { providing } from "../project/providers.ts";
@@ -74,7 +74,9 @@ async function volumesOf(
     ...chosen.flatMap((key) => file.services[key]?.volumes ?? []).flatMap(({ type, source }) =>
       type === "volume" && source ? nameOf(name, source, file.volumes[source]) : []
     ),
-    ...Data.filter(({ Service }) => own.includes(Service)).map(({ Source }) => Source),
-    ...services.flatMap(({ service }) => Object.values(unnamedVolumes(service.Spec))),
+    ...Data.filter(({ Service }) => own.includes(Service)).flatMap((
+      { Source, Replicas = {} },
+    ) => [Source, ...Object.values(Replicas)]),
+    ...services.flatMap(({ service }) => Object.values(keptVolumes(service.Spec))),
   ];
 }

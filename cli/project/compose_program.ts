@@ -6,6 +6,7 @@ import { segment } from "@/src/client/query.ts";
 import { childConfig } from "@/src/features/stacks/docker_config/child_config.client.ts";
 import type { StackInput } from "@/src/features/stacks/read/client/stack_input.ts";
 import type { EjectPlan } from "@/src/features/stacks/takeover/model/eject.ts";
+import { keyParts } from "@/src/core/stack/convert/volume_keys.ts";
 import { localImage, nameOf } from "@/src/core/stack/naming.ts";
 import { PROJECT_LABEL, SERVICE_LABEL, stackService } from "@/src/model/stacks/compose_labels.ts";
 import type { VerbContext } from "../verb.ts";
@@ -96,7 +97,7 @@ export async function fetchImages(
 }
 
 /**
- * Compose passes anonymous volumes on only from a container that it replaces. So each service with
+ * Compose passes anonymous volumes on only from a container that it replaces. So each replica with
  * such volumes gets a container that has them, cannot start, and matches no compose file.
  */
 export async function placePlaceholders(
@@ -107,33 +108,39 @@ export async function placePlaceholders(
   const present = (await oldContainers(client, stack)).filter(({ isOneOff }) => !isOneOff);
   for (const key of Object.keys(file.services)) {
     const service = stackService(stack, key);
-    const volumes = Object.entries(anonymous[service] ?? {});
-    if (volumes.length === 0 || present.some((one) => one.service === service)) continue;
-    if (!await client.get(`/images/${PLACEHOLDER}/json`).catch(ignoreMissing)) {
-      const query = { fromSrc: "-", repo: PLACEHOLDER };
-      // Two blocks of zeros are an empty tar archive.
-      const bytes = new Uint8Array(1024);
-      await (await client.request("POST", "/images/create", { query, bytes })).text();
+    if (present.some((one) => one.service === service)) continue;
+    const volumes = Object.entries(anonymous[service] ?? {})
+      .map(([volume, name]) => ({ ...keyParts(volume), name }));
+    for (const [number, own] of Map.groupBy(volumes, ({ replica }) => replica)) {
+      await importPlaceholder(client);
+      await client.post("/containers/create", {
+        query: { name: `${stack}-${key}-${number}` },
+        body: {
+          Image: PLACEHOLDER,
+          Cmd: ["/use-docker-compose-up"],
+          Labels: {
+            ...{ [PROJECT_LABEL]: stack, [SERVICE_LABEL]: key },
+            "com.docker.compose.oneoff": "False",
+            "com.docker.compose.container-number": number,
+            "com.docker.compose.config-hash": PLACEHOLDER,
+            "com.docker.compose.version": "2.0.0",
+          },
+          HostConfig: {
+            NetworkMode: "none",
+            Mounts: own.map(({ path, name }) => ({ Type: "volume", Source: name, Target: path })),
+          },
+        },
+      });
     }
-    await client.post("/containers/create", {
-      query: { name: `${stack}-${key}-1` },
-      body: {
-        Image: PLACEHOLDER,
-        Cmd: ["/use-docker-compose-up"],
-        Labels: {
-          ...{ [PROJECT_LABEL]: stack, [SERVICE_LABEL]: key },
-          "com.docker.compose.oneoff": "False",
-          "com.docker.compose.container-number": "1",
-          "com.docker.compose.config-hash": PLACEHOLDER,
-          "com.docker.compose.version": "2.0.0",
-        },
-        HostConfig: {
-          NetworkMode: "none",
-          Mounts: volumes.map(([Target, Source]) => ({ Type: "volume", Source, Target })),
-        },
-      },
-    });
   }
+}
+
+async function importPlaceholder(client: VerbContext["client"]): Promise<void> {
+  if (await client.get(`/images/${PLACEHOLDER}/json`).catch(ignoreMissing)) return;
+  const query = { fromSrc: "-", repo: PLACEHOLDER };
+  // Two blocks of zeros are an empty tar archive.
+  const bytes = new Uint8Array(1024);
+  await (await client.request("POST", "/images/create", { query, bytes })).text();
 }
 
 /** Compose would take the engine's first free subnet, but uses a network that has its labels. */

@@ -137,3 +137,12 @@ export async function oldNetworks(client: ApiClient, stack: string): Promise<Old
       .map(({ Id }) => client.get<OldNetwork>(`/networks/${Id}`)),
   );
 }
+
+/** The container's place among those of its service, from 1. Compose's numbers can have gaps. */
+export function replicaNumber(container: OldContainer, all: readonly OldContainer[]): number {
+  const earlier = all.filter(({ name, service, isOneOff }) =>
+    !isOneOff && service === container.service &&
+    name.localeCompare(container.name, "en", { numeric: true }) < 0
+  );
+  return earlier.length + 1;
+}

@@ -1,5 +1,5 @@
 import { checkStackName } from "@/src/core/stack/naming.ts";
-import { unnamedVolumes } from "@/src/core/stack/convert/unnamed_volumes.ts";
+import { keptVolumes } from "@/src/core/stack/convert/unnamed_volumes.ts";
 import type { ApiService } from "@/src/client/api_types.ts";
 import type { DownRequest } from "@/src/features/stacks/down/down_request.model.ts";
 import type { KeptData } from "@/src/features/stacks/data/model/kept_data.ts";
@@ -98,7 +98,7 @@ export async function down(
 /** Names the node of each volume and folder, and warns if Compose would not find one of them. */
 function keptLines(kept: readonly KeptData[], services: readonly ApiService[], here: string) {
   if (kept.length === 0) return [];
-  const unnamed = services.flatMap(({ Spec }) => Object.values(unnamedVolumes(Spec)));
+  const unnamed = services.flatMap(({ Spec }) => Object.values(keptVolumes(Spec)));
   const hidden = kept.filter(({ Name, NodeID, IsMissing }) =>
     !IsMissing &&
     (NodeID !== here || unnamed.includes(Name) || Name.startsWith(`${STACKS_FOLDER}/`))

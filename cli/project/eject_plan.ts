@@ -7,7 +7,8 @@ import type { EjectPlan, EjectRequest } from "@/src/features/stacks/takeover/mod
 import { PROJECT_LABEL } from "@/src/model/stacks/compose_labels.ts";
 import { cleanPath, commonMounts, dataTitle } from "@/src/model/data/task_data.ts";
 import { bytesText } from "../render/text.ts";
-import type { OldContainer } from "./compose_project.ts";
+import { keyParts } from "@/src/core/stack/convert/volume_keys.ts";
+import { type OldContainer, replicaNumber } from "./compose_project.ts";
 
 export function composeSide(
   { desired: { name: stack, services }, file, request, unsent }: StackInput,
@@ -45,10 +46,13 @@ export function checkContainers(
   isDown: boolean,
 ): void {
   const coming = Data.filter((one) => one.Node !== Node || one.Name !== one.To);
-  for (const { name, service, mounts, runs, isOneOff } of containers) {
+  for (const container of containers) {
+    const { name, service, mounts, runs, isOneOff } = container;
+    const number = String(replicaNumber(container, containers));
     const at = (path: string) => mounts.find(({ Destination }) => cleanPath(Destination) === path);
     const [, own] = Object.entries(isOneOff ? {} : Anonymous[service] ?? {})
-      .find(([path, volume]) => at(path)?.Name !== volume) ?? [];
+      .filter(([key]) => keyParts(key).replica === number)
+      .find(([key, volume]) => at(keyParts(key).path)?.Name !== volume) ?? [];
     const other = own ??
       coming.find(({ To }) => mounts.some(({ Name, Source }) => (Name || Source) === To))?.Name;
     if (other === undefined && (isDown || !runs)) continue;

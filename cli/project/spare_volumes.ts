@@ -1,7 +1,7 @@
 import type { ApiService, ApiTask } from "@/src/client/api_types.ts";
 import { ignoreMissing } from "@/src/client/client.ts";
 import { filtersText } from "@/src/client/query.ts";
-import { mountsOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
+import { keptVolumes, mountsOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
 import { stackFilter } from "@/src/features/stacks/records/stack_filter.client.ts";
 import { ANONYMOUS_LABEL } from "@/src/model/stacks/compose_labels.ts";
 import type { VerbContext } from "../verb.ts";
@@ -37,6 +37,7 @@ export async function spareVolumes(
   );
   const owners = marked.flatMap((name) => {
     const users = running.filter(({ Spec }) =>
+      Object.values(keptVolumes(Spec)).includes(name) ||
       mountsOf(Spec).some(({ Source }) => Source === name)
     );
     return users.length === 1 ? users : [];

@@ -1,13 +1,15 @@
 /** Decides what a takeover keeps, and whether it is safe. */
 import { FleetError } from "@/src/base/errors.ts";
 import { volumeName } from "@/src/core/stack/convert/unnamed_volumes.ts";
+import { volumeKey } from "@/src/core/stack/convert/volume_keys.ts";
+import { replicaVolume } from "@/src/model/data/replica_volumes.ts";
 import type { DesiredStack } from "@/src/core/stack/convert/desired.ts";
 import { composeName } from "@/src/model/containers/container_name.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { cleanPath, dataTitle, isDataName } from "@/src/model/data/task_data.ts";
 import { isAnonymous } from "@/src/model/data/volume.ts";
 import { intToIPv4, parseCidr } from "@/src/base/cidr.ts";
-import type { OldContainer, OldNetwork } from "./compose_project.ts";
+import { type OldContainer, type OldNetwork, replicaNumber } from "./compose_project.ts";
 import type { Takeover } from "./takeover_record.ts";
 import type { Proxies } from "@/src/features/stacks/docker_config/proxies.model.ts";
 import type { DeployRequest, ShownPlan } from "@/src/features/stacks/request/request.model.ts";
@@ -24,18 +26,23 @@ export function takeoverOf(
     containers.filter(({ isOneOff }) => !isOneOff),
     ({ service }) => service,
   );
-  for (const [service, [only, ...others]] of services) {
-    // After `fleet eject`, the container has the volumes that fleet has named.
-    const own = only!.mounts.filter(({ Name = "", Destination }) =>
-      isAnonymous(Name) || Name === volumeName({ Name: service }, cleanPath(Destination))
-    );
-    if (own.length === 0 || others.length > 0) continue;
-    volumes[service] = Object.fromEntries(
-      own.map(({ Destination, Name }) => [cleanPath(Destination), Name!]),
-    );
+  for (const [service, ofService] of services) {
+    const own = ofService.flatMap((container) => anonymousVolumes(container, containers));
+    if (own.length > 0) volumes[service] = Object.fromEntries(own);
   }
   const byName = new Map([...recorded.networks, ...networks].map((each) => [each.Name, each]));
   return { containers, networks: [...byName.values()], volumes };
+}
+
+/** The keys and names of the container's anonymous volumes. */
+function anonymousVolumes(container: OldContainer, all: readonly OldContainer[]): string[][] {
+  const number = replicaNumber(container, all);
+  return container.mounts.flatMap(({ Name = "", Destination }) => {
+    const path = cleanPath(Destination);
+    // After `fleet eject`, the container has the volumes that fleet has named.
+    const isNamedByFleet = number === 1 && Name === volumeName({ Name: container.service }, path);
+    return isAnonymous(Name) || isNamedByFleet ? [[volumeKey(number, path), Name]] : [];
+  });
 }
 
 /** What the plan of the manager must know of a takeover. */
@@ -65,20 +72,27 @@ export function takeoverRequest(
 }
 
 /** The container's volumes and writable folders, with what its service mounts at the same path. */
-function dataOf({ service, mounts }: OldContainer, plan: ShownPlan) {
-  return mounts.filter(({ RW }) => RW).map(({ Name, Source, Destination }) => ({
-    name: Name || cleanPath(Source),
-    path: Destination,
-    next: plan.Mounts[service]?.[cleanPath(Destination)]?.replace(/(?<=.)\/+$/, "") || undefined,
-  })).filter(({ name }) => isDataName(name));
+function dataOf(container: OldContainer, { containers, volumes }: Takeover, plan: ShownPlan) {
+  const { service, mounts } = container;
+  const number = replicaNumber(container, containers);
+  return mounts.filter(({ RW }) => RW).map(({ Name, Source, Destination }) => {
+    const name = Name || cleanPath(Source);
+    const path = cleanPath(Destination);
+    // The plan names what the first replica gets.
+    const first = plan.Mounts[service]?.[path]?.replace(/(?<=.)\/+$/, "") || undefined;
+    const keepsOwn = number > 1 && first !== undefined &&
+      [volumes[service]?.[volumeKey(number, path)], replicaVolume(first, number)].includes(name);
+    return { name, path: Destination, next: keepsOwn ? name : first };
+  }).filter(({ name }) => isDataName(name));
 }
 
 /** @throws FleetError conflict if a service would lose its data, or a container its network */
 export function checkTakeover(
-  { containers, networks }: Takeover,
+  takeover: Takeover,
   plan: ShownPlan,
   prune: boolean,
 ): void {
+  const { containers, networks } = takeover;
   const refuse = (sentence: string): never => {
     throw new FleetError(
       "conflict",
@@ -96,7 +110,9 @@ export function checkTakeover(
         `${name} runs and is not among the services to start: add its --profile or file, or stop it`,
       );
     }
-    const changed = dataOf(container, plan).find(({ name, next }) => next && next !== name);
+    const changed = dataOf(container, takeover, plan).find(({ name, next }) =>
+      next && next !== name
+    );
     if (changed) {
       refuse(
         `${name} has ${
@@ -129,9 +145,10 @@ function keepsName(
 
 export function takeoverLines(
   { name: stack, services }: DesiredStack,
-  { containers, networks, volumes }: Takeover,
+  takeover: Takeover,
   plan: ShownPlan,
 ): string[] {
+  const { containers, networks, volumes } = takeover;
   const lost = containers.filter((old) =>
     !old.isOneOff && services.some((spec) => spec.Name === old.service && !keepsName(old, spec))
   ).map(({ name }) => name);
@@ -141,7 +158,7 @@ export function takeoverLines(
       `container ${container.name}: is ${
         container.runs ? "stopped, and " : ""
       }removed once the stack runs`,
-      ...dataOf(container, plan).map(({ name, path, next }) =>
+      ...dataOf(container, takeover, plan).map(({ name, path, next }) =>
         `    ${dataTitle(name)}: ${next === name ? `stays at ${path}` : "stays on this node"}`
       ),
     ]),

@@ -15,7 +15,7 @@ const Takeover = obj({
   containers: list(OldContainer),
   /** The networks whose names the stack needs. */
   networks: list(OldNetwork),
-  /** The anonymous volumes of each service, by their paths. */
+  /** The anonymous volumes of each service, as `VolumesByPath`. */
   volumes: map(map(str)),
 });
 export type Takeover = Infer<typeof Takeover>;

@@ -1,11 +1,17 @@
 import type { Mount } from "../../model/containers/container_spec.ts";
 import { plainVolumes } from "../../model/data/plain_volumes.ts";
+import { keptByReplicas } from "../../model/data/replica_volumes.ts";
 import type { ServiceSpec } from "../../model/services/service_spec.ts";
 import { perObject } from "../../base/per_object.ts";
 
+/** The mounts of volumes, also those that only one of the replicas gets. */
 const mountsOf = (spec: ServiceSpec | undefined): Mount[] =>
   (spec?.TaskTemplate?.ContainerSpec?.Mounts ?? [])
-    .filter(({ Type, Source }) => Type === "volume" && Source);
+    .filter(({ Type, Source }) => Type === "volume" && Source)
+    .flatMap((mount) => [
+      mount,
+      ...Object.values(keptByReplicas(mount)).map((Source) => ({ ...mount, Source })),
+    ]);
 
 const volumesOf = (spec: ServiceSpec): string[] => mountsOf(spec).map(({ Source = "" }) => Source);
 

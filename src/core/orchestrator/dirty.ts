@@ -59,7 +59,7 @@ function differs(service: Service, task: Task, pulled: boolean): boolean {
 function hasTemplate(task: Task, template: TaskSpec, pulled: boolean): boolean {
   const text = textOf(task.Spec, pulled);
   return text === textOf(template, pulled) ||
-    text === textOf(withReplicaVolumes(template, task.Slot), pulled);
+    text === textOf(withReplicaVolumes(template, task.Slot ?? task.NodeID), pulled);
 }
 
 /**

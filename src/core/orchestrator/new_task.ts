@@ -49,7 +49,7 @@ export function newTask(
     Version: { Index: 0 },
     CreatedAt: now,
     UpdatedAt: now,
-    Spec: specOfSlot(view, service.Spec, place.slot),
+    Spec: specOfSlot(view, service.Spec, place.slot ?? place.nodeId),
     ServiceID: service.ID,
     ...(place.slot === undefined ? {} : { Slot: place.slot }),
     ...(place.nodeId === undefined ? {} : { NodeID: place.nodeId }),

@@ -61,7 +61,7 @@ export const KNOWN_LABELS: readonly KnownLabel[] = [
   ...written(["service"], "io.fleet.rules", "io.fleet.balanced", "io.fleet.stack-size"),
   ...written(["service"], "io.fleet.one-off"),
   ...written(["container"], "io.fleet.attached"),
-  ...written(["volume"], "io.fleet.unnamed", "io.fleet.holds"),
+  ...written(["volume"], "io.fleet.unnamed", "io.fleet.replicas", "io.fleet.holds"),
   ...written(["config"], "io.fleet.takeover"),
   ...written(["service", "network"], "io.fleet.machine"),
   ...written(["network"], "io.fleet.gateway"),

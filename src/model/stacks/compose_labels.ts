@@ -18,6 +18,9 @@ export const STACK_SIZE_LABEL = "io.fleet.stack-size";
 export const BALANCED_LABEL = "io.fleet.balanced";
 /** Volume label: the compose file gives the volume no name, so fleet has chosen it. */
 export const UNNAMED_LABEL = "io.fleet.unnamed";
+
+/** On such a volume, the volumes that other replicas keep in its place: JSON, by replica. */
+export const REPLICAS_LABEL = "io.fleet.replicas";
 /** Volume label: from Engine 23 on, `docker volume prune` removes only the volumes that have it. */
 export const ANONYMOUS_LABEL = "com.docker.volume.anonymous";
 /** Config label: the stack whose takeover from Docker Compose the config records. */

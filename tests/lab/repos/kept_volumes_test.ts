@@ -44,18 +44,23 @@ Deno.test("an app keeps its own volumes", async (t) => {
         await sh(`fleet stack deploy -c ${folder}/old.yaml older`);
         await inside("older_db.1", "echo older >/v/rows");
         await sh("fleet service update --label-add io.fleet.repo=gone older_db");
+        const [TWO, ALL] = ["deploy: {replicas: 2}", "deploy: {mode: global}"];
+        for (const [name, keys] of Object.entries({ two: TWO, all: ALL })) {
+          await Deno.writeTextFile(`${folder}/${name}.yaml`, withImageVolume(1, keys));
+          await sh(`fleet stack deploy -c ${folder}/${name}.yaml ${name}`);
+        }
+        for (const slot of [1, 2]) await inside(`two_db.${slot}`, `echo ${slot} >/v/rows`);
+        await inGlobal("echo all >/v/rows");
         const push = (version: number) =>
           server.push({
             "old/compose.yaml": withImageVolume(version, ON_H2),
             "new/compose.yaml": withImageVolume(version),
-            "two/compose.yaml": withImageVolume(version, "deploy: {replicas: 2}"),
-            "all/compose.yaml": withImageVolume(version, "deploy: {mode: global}"),
+            "two/compose.yaml": withImageVolume(version, TWO),
+            "all/compose.yaml": withImageVolume(version, ALL),
           });
         await push(2);
         await sh(`fleet repo add --token-file ${folder}/token ${server.http}`);
         await inside("new_db.1", "echo new >/v/rows");
-        for (const slot of [1, 2]) await inside(`two_db.${slot}`, `echo ${slot} >/v/rows`);
-        await inGlobal("echo all >/v/rows");
         await push(3);
         await sh("fleet repo sync home");
         assert.equal(await inside("new_db.1", "echo $VERSION $(cat /v/rows)"), "3 new\n");

@@ -2,6 +2,8 @@
 import assert from "node:assert/strict";
 import { FleetError } from "@/src/base/errors.ts";
 import { answerConnection, readAnswer } from "@/src/base/http/answer.ts";
+import { hasVolume } from "@/src/core/access/added_volumes.ts";
+import { hasOldSpec } from "@/src/core/orchestrator/dirty.ts";
 import { newTask } from "@/src/core/orchestrator/new_task.ts";
 import { followsCompose } from "@/src/model/stacks/compose_labels.ts";
 import { silentLogger } from "@/src/base/log.ts";
@@ -38,6 +40,18 @@ async function withLooseVolume(): Promise<World> {
   return world;
 }
 
+function checkOf(world: World): LooseVolumeCheck {
+  const { signal } = new AbortController();
+  return new LooseVolumeCheck({
+    store: world.store,
+    clock: new ManualClock(),
+    logger: silentLogger,
+    perform: (method, args) => world.backend.call(method, args),
+    askTask: async (taskId, path) =>
+      readAnswer(await world.backend.exchange({ taskId, path } as never, signal), signal),
+  }, signal);
+}
+
 Deno.test("a new app from Git gets Compose's rules, and keeps its volumes under Swarm's too", async () => {
   for (const head of ["", "x-fleet-rules: swarm"]) {
     await using world = new World();
@@ -71,15 +85,7 @@ Deno.test("a change to Compose's rules keeps that volume, and waits for its node
 
 Deno.test("an app that Git has deployed earlier keeps its volume without a commit", async () => {
   await using world = await withLooseVolume();
-  const { signal } = new AbortController();
-  const check = new LooseVolumeCheck({
-    store: world.store,
-    clock: new ManualClock(),
-    logger: silentLogger,
-    perform: (method, args) => world.backend.call(method, args),
-    askTask: async (taskId, path) =>
-      readAnswer(await world.backend.exchange({ taskId, path } as never, signal), signal),
-  }, signal);
+  const check = checkOf(world);
   const sourceAfterCheck = () => check.run().then(() => world.mount("db", PG)?.Source);
   assert.equal(await sourceAfterCheck(), undefined);
   world.change((tx) => {
@@ -97,20 +103,35 @@ Deno.test("an app that Git has deployed earlier keeps its volume without a commi
   assert.equal(world.mount("db", PG)?.Source, RANDOM_NAME);
 });
 
-for (const deploy of ["replicas: 2", "mode: global"]) {
+const PLACES = {
+  "replicas: 2": [{ slot: 1, nodeId: "node1" }, { slot: 2, nodeId: "node1" }],
+  "mode: global": [{ nodeId: "node1" }],
+};
+
+for (const [deploy, places] of Object.entries(PLACES)) {
   const several = (value: number) => ({
     "compose.yaml": `services:
   db: {image: "postgres:17", environment: {A: "${value}"}, volumes: [/own], deploy: {${deploy}}}`,
   });
-  const sources = (world: World) => [PG, "/own"].map((path) => world.mount("db", path)?.Source);
+  const nextTasks = ({ store: view }: World) =>
+    places.map((place, i) => {
+      const Status = { State: "running", ContainerStatus: { ContainerID: `c${i}` } } as const;
+      const situation = { view, nowMs: 0, newId: () => `task${i}` };
+      return newTask(situation, view.byName("service", "shop_db")!, place, { Status });
+    });
+  /** The volumes of the containers that the service would get now. */
+  const sources = (world: World) =>
+    nextTasks(world).map(({ Spec }) =>
+      [PG, "/own"].map((path) => Spec.ContainerSpec!.Mounts!.find((m) => m.Target === path)?.Source)
+    );
+  const present = places.map((_, i) => [`a${i}`.repeat(32), `b${i}`.repeat(32)]);
 
-  Deno.test(`a service with ${deploy} keeps its anonymous volumes, from its next containers on`, async () => {
-    await using world = new World();
-    const names = ["shop_db.var.lib.pg", "shop_db.own"];
+  /** The service runs, and its spec names no volume. */
+  const withLooseVolumes = async (): Promise<World> => {
+    const world = new World();
     world.write(several(1));
     await world.fleet("up");
-    assert.deepEqual(sources(world), names);
-    // The service is as 0.7.0 has left it.
+    assert.deepEqual(sources(world)[0], ["shop_db.var.lib.pg", "shop_db.own"]);
     world.change((tx) => {
       const service = tx.byName("service", "shop_db")!;
       const { Spec } = service;
@@ -120,10 +141,50 @@ for (const deploy of ["replicas: 2", "mode: global"]) {
       tx.update("service", { ...service, Spec: { ...Spec, TaskTemplate } });
       tx.update("stack", { ...tx.get("stack", "shop")!, Data: [] });
     });
+    world.change((tx) => nextTasks(world).forEach((task) => tx.create("task", task)));
+    const { exchange } = world.backend;
+    world.backend.exchange = async (request, signal) => {
+      const names = present[Number(request.taskId?.slice("task".length))];
+      if (!names) return await exchange(request, signal);
+      const Mounts = [PG, "/own"].map((Destination, i) => ({ Name: names[i], Destination }));
+      const { body } = Response.json({ Mounts });
+      return answerConnection({ status: 200, contentType: "application/json", body: body! });
+    };
+    return world;
+  };
+
+  Deno.test(`each container of a service with ${deploy} keeps its anonymous volumes`, async () => {
+    await using world = await withLooseVolumes();
     await world.fleet("up");
-    assert.deepEqual(sources(world), [undefined, undefined]);
+    assert.equal(world.mount("db", PG), undefined);
     world.write(several(2));
     await world.fleet("up");
-    assert.deepEqual(sources(world), names);
+    assert.deepEqual(sources(world), present);
+    world.change((tx) => [...tx.all("task")].forEach(({ ID }) => tx.remove("task", ID)));
+    const { SpecVersion } = world.services()[0]!;
+    await world.fleet("up");
+    assert.deepEqual(world.services()[0]!.SpecVersion, SpecVersion);
+    await world.fleet("down");
+    await world.fleet("up");
+    assert.deepEqual(sources(world), present);
+
+    await world.fleet("compose up -d -V");
+    await world.fleet("down");
+    await world.fleet("up");
+    assert.ok(sources(world).flat().every((name) => name!.startsWith("shop_db.")));
+  });
+
+  Deno.test(`a service with ${deploy} keeps them without a deployment`, async () => {
+    await using world = await withLooseVolumes();
+    await checkOf(world).run();
+    assert.deepEqual(sources(world), present);
+    const service = world.services()[0]!;
+    assert.ok(
+      nextTasks(world).every((task) =>
+        !hasOldSpec(service, { ...task, SpecVersion: { Index: -1 } })
+      ),
+    );
+    // The checks of rights see each volume that a container gets.
+    assert.deepEqual(present.flat().filter((name) => !hasVolume(service.Spec, name)), []);
   });
 }

@@ -1,5 +1,10 @@
 /** Finds the service behind a slot's name, and the task that the slot would get next. */
-import { namesByFleet, withReplicaVolumes } from "../../../model/data/replica_volumes.ts";
+import {
+  isFurtherReplica,
+  namesByFleet,
+  type Replica,
+  withReplicaVolumes,
+} from "../../../model/data/replica_volumes.ts";
 import type { ServiceSpec, TaskSpec } from "../../../model/services/service_spec.ts";
 import type { Task } from "../../../model/tasks/task.ts";
 import type { View } from "../../../model/view.ts";
@@ -34,7 +39,7 @@ export function taskOfSlot(view: View, slot: string): Task | undefined {
     UpdatedAt,
     ServiceID,
     ...(Slot === undefined ? { NodeID: suffix } : { Slot }),
-    Spec: specOfSlot(view, Spec, Slot),
+    Spec: specOfSlot(view, Spec, Slot ?? suffix),
     ServiceAnnotations: { Name: Spec.Name ?? "", Labels: Spec.Labels ?? {} },
     Status: { State: "new" },
     DesiredState: "running",
@@ -42,10 +47,10 @@ export function taskOfSlot(view: View, slot: string): Task | undefined {
 }
 
 /** The spec of a replica's next task, which differs from the service's by its anonymous volumes. */
-export function specOfSlot(view: View, service: ServiceSpec, slot: number | undefined): TaskSpec {
+export function specOfSlot(view: View, service: ServiceSpec, slot: Replica | undefined): TaskSpec {
   const { Name, TaskTemplate: template = {} } = service;
   const own = withReplicaVolumes(template, slot);
-  if (own === template) return template;
+  if (own === template || !isFurtherReplica(slot)) return own;
   // A replica that has data under the first replica's names, on another node, keeps those names.
   const hasCommonNames = namesByFleet(template)
     .some((name) => placeOfSlot(view.get("volume", name), `${Name}.${slot}`));

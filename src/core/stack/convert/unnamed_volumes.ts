@@ -3,16 +3,21 @@
  * These volumes get names, and a label marks them as "unnamed" in the file.
  */
 import { REPO_LABEL } from "../../../model/stacks/repo_names.ts";
-import { followsCompose, UNNAMED_LABEL } from "../../../model/stacks/compose_labels.ts";
+import {
+  followsCompose,
+  REPLICAS_LABEL,
+  UNNAMED_LABEL,
+} from "../../../model/stacks/compose_labels.ts";
 import { settingsOf, tmpfsParts } from "../../../model/containers/container_settings.ts";
 import type { Mount } from "../../../model/containers/container_spec.ts";
 import { copyIds } from "../../../model/project_files/originals.ts";
 import type { ServiceSpec } from "../../../model/services/service_spec.ts";
 import { cleanPath } from "../../../model/data/task_data.ts";
+import { keptByReplicas } from "../../../model/data/replica_volumes.ts";
 import { STACK_LABEL } from "../naming.ts";
+import { groupedByPath, keyedVolumes, type VolumesByPath } from "./volume_keys.ts";
 
-/** Names of volumes by their paths in the container. */
-export type VolumesByPath = Readonly<Record<string, string>>;
+export type { VolumesByPath };
 
 export const mountsOf = (spec: ServiceSpec): readonly Mount[] =>
   spec.TaskTemplate?.ContainerSpec?.Mounts ?? [];
@@ -48,17 +53,28 @@ export function unnamedVolumes(spec: ServiceSpec): VolumesByPath {
   );
 }
 
+/** Like {@link unnamedVolumes}, with the volumes that other replicas keep in their place. */
+export function keptVolumes(spec: ServiceSpec): VolumesByPath {
+  return Object.fromEntries(
+    mountsOf(spec).filter((mount) => isUnnamed(mount) && mount.Source)
+      .flatMap((mount) => keyedVolumes(pathOf(mount), mount.Source!, keptByReplicas(mount))),
+  );
+}
+
 /** Mounts `volumes` at their paths, except where the file mounts something by name. */
 export function withVolumes(spec: ServiceSpec, volumes: VolumesByPath): ServiceSpec {
   if (Object.keys(volumes).length === 0) return spec;
   const taken = new Set(mountedPaths(spec));
-  const added = Object.keys(volumes).filter((path) => !taken.has(path))
+  const byPath = groupedByPath(volumes);
+  const added = [...byPath.keys()].filter((path) => !taken.has(path))
     .map((Target): Mount => ({ Type: "volume", Target }));
-  const Labels = { [UNNAMED_LABEL]: "true", [STACK_LABEL]: spec.Labels?.[STACK_LABEL] ?? "" };
+  const marks = { [UNNAMED_LABEL]: "true", [STACK_LABEL]: spec.Labels?.[STACK_LABEL] ?? "" };
   const Mounts = [...mountsOf(spec), ...added].map((mount) => {
     if (!isUnnamed(mount)) return mount;
-    const Source = volumes[pathOf(mount)];
-    if (!Source) return mount;
+    const { first, others } = byPath.get(pathOf(mount)) ?? {};
+    if (!first && !others) return mount;
+    const Source = first || mount.Source || volumeName(spec, pathOf(mount));
+    const Labels = { ...marks, ...(others && { [REPLICAS_LABEL]: JSON.stringify(others) }) };
     return { ...mount, Source, VolumeOptions: { ...mount.VolumeOptions, Labels } };
   });
   const task = spec.TaskTemplate;
@@ -77,7 +93,7 @@ export function withVolumeNames(
   const paths = [...mountsOf(spec).filter(isUnnamed).map(pathOf), ...imagePaths.map(cleanPath)];
   const names = Object.fromEntries(paths.map((path) => [path, volumeName(spec, path)]));
   // A volume that already has a name keeps it, and with it its data.
-  return withVolumes(spec, { ...names, ...unnamedVolumes(spec) });
+  return withVolumes(spec, { ...names, ...keptVolumes(spec) });
 }
 
 /**

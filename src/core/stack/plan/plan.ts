@@ -7,7 +7,7 @@ import type { ServiceSpec, TaskSpec } from "../../../model/services/service_spec
 import { plainVolumes, withPlainVolumes } from "../../../model/data/plain_volumes.ts";
 import { STACK_SIZE_LABEL } from "../../../model/stacks/compose_labels.ts";
 import { rulesOfServices } from "../rules.ts";
-import { unnamedVolumes, withVolumes } from "../convert/unnamed_volumes.ts";
+import { keptVolumes, withVolumes } from "../convert/unnamed_volumes.ts";
 import { keepScaled } from "../../../model/services/scaling.ts";
 import type { DesiredStack, NetworkRequest } from "../convert/desired.ts";
 import { serviceChanges } from "./service_changes.ts";
@@ -216,7 +216,7 @@ function withRunningValues(
 ): ServiceSpec {
   const scaled = keepScaled(fromFile, current);
   const stopped = keepStopped(scaled, current);
-  const mounted = withVolumes(stopped, unnamedVolumes(current));
+  const mounted = withVolumes(stopped, keptVolumes(current));
   const wanted = withPlainVolumes(mounted, plainVolumes(current.Labels));
 
   const task = wanted.TaskTemplate ?? {};

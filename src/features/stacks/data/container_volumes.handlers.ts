@@ -1,5 +1,5 @@
 /**
- * Asks a service's node for the anonymous volumes of its container. They have random names that
+ * Asks a service's nodes for the anonymous volumes of its containers. They have random names that
  * only the engine knows, and the next container would get empty ones.
  */
 import type { Backend } from "@/src/api/backend.ts";
@@ -14,25 +14,30 @@ import {
   type Inspection,
   looseVolumes,
   MAX_INSPECTION_BYTES,
-  taskWithLooseVolumes,
+  tasksWithLooseVolumes,
 } from "./core/loose_volumes.ts";
 
 const TIMEOUT_MS = 10_000;
 
 /**
- * By service, the anonymous volumes that its container has, and its spec does not name.
+ * By service, the anonymous volumes that its containers have, and its spec does not name.
+ * @param imagePaths by service, the paths at which its next image declares volumes
  * @throws FleetError unavailable if a node with such a container does not answer
  */
 export async function containerVolumes(
   backend: Backend,
   services: readonly ServicePlan[],
+  imagePaths: ReadonlyMap<string, readonly string[]>,
   signal: AbortSignal,
 ): Promise<Map<string, VolumesByPath>> {
-  const { value: asked } = await backend.read((view) =>
-    services.flatMap((service) => {
-      const task = taskWithLooseVolumes(view, service);
-      return task ? { name: service.name, task, node: nameOfNode(view, task.NodeID!) } : [];
-    }), signal);
+  const { value: asked } = await backend.read(
+    (view) =>
+      services.flatMap((service) =>
+        tasksWithLooseVolumes(view, service, imagePaths.get(service.name))
+          .map((task) => ({ name: service.name, task, node: nameOfNode(view, task.NodeID!) }))
+      ),
+    signal,
+  );
   const found = new Map<string, VolumesByPath>();
   for (const { name, task, node } of asked) {
     const inspection = await inspect(backend, task, signal).catch((error) => {
@@ -44,7 +49,7 @@ export async function containerVolumes(
         }): deploy again when it answers, or is down`,
       );
     });
-    found.set(name, looseVolumes(task, inspection));
+    found.set(name, { ...found.get(name), ...looseVolumes(task, inspection) });
   }
   return found;
 }

@@ -8,7 +8,7 @@ import { textOf } from "@/src/base/http/answer.ts";
 import type { Service } from "@/src/model/services/service.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import type { Leader } from "@/src/roles/manager/cluster_work.ts";
-import { looseVolumes, MAX_INSPECTION_BYTES, taskToKeepVolumesOf } from "./core/loose_volumes.ts";
+import { looseVolumes, MAX_INSPECTION_BYTES, tasksToKeepVolumesOf } from "./core/loose_volumes.ts";
 
 const CHECK_MS = 60_000;
 const TIMEOUT_MS = 10_000;
@@ -29,7 +29,7 @@ export class LooseVolumeCheck {
   readonly #leader: Parts;
   readonly #signal: AbortSignal;
   /**
-   * By a service's id, the image for which its container was examined. So a service is updated only
+   * By a service's id, the image for which its containers were examined. So a service is updated only
    * once, even if that update is rolled back. An entry goes with its service.
    */
   readonly #examined = new Map<string, string | undefined>();
@@ -49,10 +49,10 @@ export class LooseVolumeCheck {
       if (this.#signal.aborted) return;
       const image = service.Spec.TaskTemplate?.ContainerSpec?.Image;
       if (this.#examined.get(service.ID) === image) continue;
-      const task = taskToKeepVolumesOf(store, service);
-      if (!task) continue;
+      const tasks = tasksToKeepVolumesOf(store, service);
+      if (tasks.length === 0) continue;
       try {
-        if (await this.#keep(service, task)) this.#examined.set(service.ID, image);
+        if (await this.#keep(service, tasks)) this.#examined.set(service.ID, image);
       } catch (error) {
         const facts = { service: service.Spec.Name, error: messageOf(error) };
         logger.log("debug", "the anonymous volumes of a service are not kept yet", facts);
@@ -60,14 +60,18 @@ export class LooseVolumeCheck {
     }
   }
 
-  /** Returns whether the service's spec has all anonymous volumes of the task's container now. */
-  async #keep({ ID: id }: Service, task: Task): Promise<boolean> {
-    const signal = AbortSignal.any([this.#signal, AbortSignal.timeout(TIMEOUT_MS)]);
-    const answer = await this.#leader.askTask(task.ID, "json", signal);
-    const text = await textOf(answer, MAX_INSPECTION_BYTES);
-    if (answer.status !== 200) return false;
-    const volumes = looseVolumes(task, JSON.parse(text));
+  /** Returns whether the service's spec has all anonymous volumes of the tasks' containers now. */
+  async #keep({ ID: id }: Service, tasks: readonly Task[]): Promise<boolean> {
+    const volumes: Record<string, string> = {};
+    for (const task of tasks) {
+      const signal = AbortSignal.any([this.#signal, AbortSignal.timeout(TIMEOUT_MS)]);
+      const answer = await this.#leader.askTask(task.ID, "json", signal);
+      const text = await textOf(answer, MAX_INSPECTION_BYTES);
+      if (answer.status !== 200) return false;
+      Object.assign(volumes, looseVolumes(task, JSON.parse(text)));
+    }
     if (Object.keys(volumes).length === 0) return true;
-    return await this.#leader.perform("stack.keep-volumes", { id, taskId: task.ID, volumes });
+    const taskIds = tasks.map(({ ID }) => ID);
+    return await this.#leader.perform("stack.keep-volumes", { id, taskIds, volumes });
   }
 }

@@ -12,7 +12,7 @@ import { applyExclusions } from "../inventory/core/exclusions.ts";
 import { dataOutside, mountsOf } from "../inventory/core/unsaved_data.ts";
 import type { StackPart } from "../jobs/stack_data.model.ts";
 import { isListedAsShared } from "@/src/model/data/shared_data.ts";
-import { namesByFleet } from "@/src/model/data/replica_volumes.ts";
+import { keptByReplicas, namesByFleet } from "@/src/model/data/replica_volumes.ts";
 
 /**
  * A checkpoint saves the data that the services `specs` write to. Data that is shared with
@@ -62,6 +62,7 @@ const ownNames = (spec: ServiceSpec): string[] =>
 function hasNamesPerReplica(spec: ServiceSpec): boolean {
   const mounts = spec.TaskTemplate?.ContainerSpec?.Mounts ?? [];
   if (mounts.some(({ Source }) => Source?.includes("{{"))) return true;
+  if (mounts.some((mount) => Object.keys(keptByReplicas(mount)).length > 0)) return true;
   return (spec.Mode?.Replicated?.Replicas ?? 1) > 1 && namesByFleet(spec.TaskTemplate).length > 0;
 }
 

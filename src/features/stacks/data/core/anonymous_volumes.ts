@@ -11,6 +11,7 @@ import {
 import {
   hasOneReplica,
   keepsAnonymousVolumes,
+  keptVolumes,
   mountsOf,
   pathOf,
   runsForever,
@@ -20,6 +21,7 @@ import {
   withVolumeNames,
   withVolumes,
 } from "@/src/core/stack/convert/unnamed_volumes.ts";
+import { keyParts } from "@/src/core/stack/convert/volume_keys.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { cleanPath } from "@/src/model/data/task_data.ts";
 import type { StackData } from "../../records/model/stack.ts";
@@ -41,7 +43,7 @@ export interface VolumeNaming {
   readonly data: readonly StackData[];
   /** The paths at which each service's image declares volumes. Missing if the image is unread. */
   readonly imagePaths: ReadonlyMap<string, readonly string[]>;
-  /** By service, the anonymous volumes of its container that have no lasting name yet. */
+  /** By service, the anonymous volumes of its containers that have no lasting name yet. */
   readonly inUse: ReadonlyMap<string, VolumesByPath>;
   readonly renewal?: Renewal | undefined;
 }
@@ -57,8 +59,8 @@ export function withNamedVolumes(service: ServicePlan, options: VolumeNaming): S
 }
 
 /**
- * A spec cannot name the present volumes of several containers. So such a service gets new names only
- * together with new containers, and no deployment replaces a volume just to name it.
+ * A service with several containers gets new names only together with new containers, so that no
+ * deployment restarts it just for them. Until then, `keep_volumes.leader.ts` looks after it.
  */
 function getsNames(service: ServicePlan): boolean {
   if (!keepsAnonymousVolumes(service.spec)) return false;
@@ -76,9 +78,9 @@ function withEarlierVolumes({ name, spec }: ServicePlan, options: VolumeNaming):
     !imagePaths || imagePaths.map(cleanPath).includes(path) ||
     mountsOf(spec).some((mount) => pathOf(mount) === path);
   const listed = Object.entries(listedVolumes(options.data, name))
-    .filter(([path]) => isStillVolume(path));
+    .filter(([key]) => isStillVolume(keyParts(key).path));
   const running = options.observed.services.find(({ Spec }) => Spec.Name === name)?.Spec ?? {};
-  const present = { ...options.inUse.get(name), ...unnamedVolumes(running) };
+  const present = { ...options.inUse.get(name), ...keptVolumes(running) };
   return withVolumes(spec, { ...Object.fromEntries(listed), ...present });
 }
 

@@ -6,15 +6,19 @@ import { isReady } from "@/src/core/data/location/reach.ts";
 import {
   hasOneReplica,
   keepsAnonymousVolumes,
-  type VolumesByPath,
+  mountedPaths,
+  mountsOf,
+  runsForever,
 } from "@/src/core/stack/convert/unnamed_volumes.ts";
-import type { ServicePlan } from "@/src/core/stack/plan/plan.ts";
+import { volumeKey, type VolumesByPath } from "@/src/core/stack/convert/volume_keys.ts";
+import { getsNewContainers, type ServicePlan } from "@/src/core/stack/plan/plan.ts";
 import { sharesOf } from "@/src/model/services/sharing.ts";
 import { followsCompose } from "@/src/model/stacks/compose_labels.ts";
 import { REPO_LABEL } from "@/src/model/stacks/repo_names.ts";
 import type { Service } from "@/src/model/services/service.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { cleanPath } from "@/src/model/data/task_data.ts";
+import type { Replica } from "@/src/model/data/replica_volumes.ts";
 import { isAnonymous } from "@/src/model/data/volume.ts";
 import { runsAtMostOnce } from "@/src/model/tasks/task_endings.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
@@ -27,10 +31,16 @@ export interface Inspection {
 
 export const MAX_INSPECTION_BYTES = 4 * 1024 * 1024;
 
-export function looseVolumes({ Spec }: Task, { Mounts }: Inspection): VolumesByPath {
-  const inSpec = new Set(Spec.ContainerSpec?.Mounts?.map(({ Source }) => Source));
+const replicaOf = ({ Slot, NodeID }: Task): Replica => Slot ?? NodeID!;
+
+export function looseVolumes(task: Task, { Mounts }: Inspection): VolumesByPath {
+  const inSpec = new Set(task.Spec.ContainerSpec?.Mounts?.map(({ Source }) => Source));
   const loose = (Mounts ?? []).filter(({ Name = "" }) => isAnonymous(Name) && !inSpec.has(Name));
-  return Object.fromEntries(loose.map(({ Destination, Name }) => [cleanPath(Destination), Name!]));
+  return Object.fromEntries(
+    loose.map((
+      { Destination, Name },
+    ) => [volumeKey(replicaOf(task), cleanPath(Destination)), Name!]),
+  );
 }
 
 const isRunning = ({ Status }: Task): boolean => Status.State === "running";
@@ -38,35 +48,49 @@ const isRunning = ({ Status }: Task): boolean => Status.State === "running";
 const hasStartedContainer = (task: Task): boolean =>
   Boolean(task.Status.ContainerStatus?.ContainerID && (task.RunningAt || isRunning(task)));
 
-/** The task with the service's present data, if its container can have loose volumes. */
-export function taskWithLooseVolumes(view: View, service: ServicePlan): Task | undefined {
-  if (!mayHaveLooseVolumes(service)) return undefined;
+/**
+ * For each replica, the task with its present data, if its container can have loose volumes.
+ * @param imagePaths the paths at which the service's next image declares volumes
+ */
+export function tasksWithLooseVolumes(
+  view: View,
+  service: ServicePlan,
+  imagePaths: readonly string[] = [],
+): Task[] {
+  if (!mayHaveLooseVolumes(service, imagePaths)) return [];
   const started = [...view.tasksOfService(service.current!.ID)].filter(hasStartedContainer);
   const newestFirst = started.sort((a, b) => a.CreatedAt < b.CreatedAt ? 1 : -1);
-  const last = newestFirst.find(isRunning) ?? newestFirst[0];
-  // Loose volumes tie no task to their node, so the task of a lost node has gone on without them.
-  return last && isReady(view, last.NodeID!) ? last : undefined;
+  return [...Map.groupBy(newestFirst, replicaOf).values()]
+    .map((tasks) => tasks.find(isRunning) ?? tasks[0]!)
+    // Loose volumes tie no task to their node, so the task of a lost node has gone on without them.
+    .filter(({ NodeID }) => isReady(view, NodeID!));
 }
 
 /**
  * Swarm's rules have left the volumes without names. So has a deployment from Git whose commit came
- * before its image.
+ * before its image. Several containers are asked only if they go, and a volume lacks its name.
  */
-function mayHaveLooseVolumes({ spec, current }: ServicePlan): boolean {
-  if (!current || !keepsAnonymousVolumes(spec) || !hasOneReplica(current.Spec)) return false;
-  if (borrowsVolumes(current.Spec)) return false;
-  return spec.Labels?.[REPO_LABEL] !== undefined || !followsCompose(current.Spec.Labels);
+function mayHaveLooseVolumes(service: ServicePlan, imagePaths: readonly string[]): boolean {
+  const { spec, current } = service;
+  if (!current || !keepsAnonymousVolumes(spec) || borrowsVolumes(current.Spec)) return false;
+  if (hasOneReplica(current.Spec)) {
+    return spec.Labels?.[REPO_LABEL] !== undefined || !followsCompose(current.Spec.Labels);
+  }
+  if (!runsForever(current.Spec) || !getsNewContainers(service)) return false;
+  return mountsOf(current.Spec).some(({ Type, Source }) => Type === "volume" && !Source) ||
+    imagePaths.some((path) => !mountedPaths(current.Spec).includes(cleanPath(path)));
 }
 
 /** The volumes of `volumes_from` are another service's. */
 const borrowsVolumes = ({ TaskTemplate }: ServiceSpec): boolean =>
   sharesOf(TaskTemplate?.ContainerSpec).some(({ key }) => key === "volumes_from");
 
-/** The service's only task, if it runs, and may restart so that its loose volumes get into the spec. */
-export function taskToKeepVolumesOf(view: View, { ID, Spec, OneOff }: Service): Task | undefined {
-  if (OneOff || !keepsAnonymousVolumes(Spec) || !hasOneReplica(Spec)) return undefined;
-  if (borrowsVolumes(Spec) || runsAtMostOnce(Spec)) return undefined;
-  const [task, ...others] = [...view.tasksOfService(ID)]
+/** The service's running tasks, if they may restart so that their loose volumes get into the spec. */
+export function tasksToKeepVolumesOf(view: View, { ID, Spec, OneOff }: Service): Task[] {
+  if (OneOff || !keepsAnonymousVolumes(Spec) || !runsForever(Spec)) return [];
+  if (borrowsVolumes(Spec) || runsAtMostOnce(Spec)) return [];
+  const tasks = [...view.tasksOfService(ID)]
     .filter((task) => task.DesiredState === "running" && isRunning(task));
-  return task && others.length === 0 && isReady(view, task.NodeID!) ? task : undefined;
+  const hasOnePerReplica = new Set(tasks.map(replicaOf)).size === tasks.length;
+  return hasOnePerReplica && tasks.every(({ NodeID }) => isReady(view, NodeID!)) ? tasks : [];
 }

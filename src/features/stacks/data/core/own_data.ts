@@ -7,7 +7,7 @@ import { stackOfUse } from "@/src/core/data/location/current_data.ts";
 import { slotsWithDataOn } from "@/src/core/data/location/places.ts";
 import { nameOfPlace } from "@/src/core/data/waits/phrases.ts";
 import { serviceOfSlot } from "@/src/core/data/location/task_data.ts";
-import { mountsOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
+import { keptVolumes, mountsOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
 import { servicesMounting } from "@/src/model/relations.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { namesByFleet, replicaVolume } from "@/src/model/data/replica_volumes.ts";
@@ -99,7 +99,8 @@ function candidateVolumes(view: View, specs: readonly ServiceSpec[]): Volume[] {
   const mounted = specs.flatMap(({ TaskTemplate }) => commonMounts(TaskTemplate));
   const hasTemplate = specs.flatMap(mountsOf).some(({ Source }) => Source?.includes("{{"));
   const ofReplicas = replicaVolumes(view, specs.flatMap((spec) => namesByFleet(spec.TaskTemplate)));
-  const names = new Set([...mounted.map(({ name }) => name), ...ofReplicas]);
+  const kept = specs.flatMap((spec) => Object.values(keptVolumes(spec)));
+  const names = new Set([...mounted.map(({ name }) => name), ...ofReplicas, ...kept]);
   return [...view.all("volume")].filter(({ ID }) => hasTemplate || names.has(ID));
 }
 

@@ -56,8 +56,9 @@ export async function ownVolumes(
     for (const { Name, IsBound } of stored.oneOffVolumes) isBoundByName.set(Name, IsBound);
   }
   // The stack's list of data has the names of the anonymous volumes.
-  for (const { Service, Source } of stored.listedVolumes) {
-    if (specs.some(({ Name }) => Name === Service)) isBoundByName.set(Source, false);
+  for (const { Service, Source, Replicas = {} } of stored.listedVolumes) {
+    if (!specs.some(({ Name }) => Name === Service)) continue;
+    for (const name of [Source, ...Object.values(Replicas)]) isBoundByName.set(name, false);
   }
   for (const [name, isBound] of specs.flatMap((spec) => declaredVolumes(spec, stack))) {
     isBoundByName.set(name, isBound);

@@ -52,11 +52,8 @@ async function inspectOrPull(
   }
   const pulled = await sources.pull(image, service.spec);
   if (!pulled.found) {
-    const result = hasOneReplica(service.spec)
-      ? "it restarts once if the image declares volumes"
-      : "only the volumes in the file outlive a task";
     work.warnings.add(
-      `service ${service.name}: ${tag} cannot be read on this node (${pulled.failure?.message}), so ${result}`,
+      `service ${service.name}: ${tag} cannot be read on this node (${pulled.failure?.message}), so it restarts once if the image declares volumes`,
     );
   }
   return pulled.found;

@@ -97,7 +97,8 @@ async function findImagesAndVolumes(planning: Planning, draft: Draft): Promise<P
     Promise.all(draft.plan.services.map(resolve)),
   ]);
   // The question comes after the slow pulls, during which a container can be replaced.
-  const looseVolumes = await containerVolumes(parts.own, isQuick ? [] : services, signal);
+  const asked = isQuick ? [] : services;
+  const looseVolumes = await containerVolumes(parts.own, asked, images.volumePaths, signal);
   return {
     services,
     looseVolumes,

@@ -3,7 +3,12 @@
  * an anonymous volume has no name, and `./data` depends on the project's folder. With the list,
  * later deployments mount the same data.
  */
-import { mountsOf, pathOf, type VolumesByPath } from "@/src/core/stack/convert/unnamed_volumes.ts";
+import { mountsOf, pathOf, volumeName } from "@/src/core/stack/convert/unnamed_volumes.ts";
+import {
+  groupedByPath,
+  keyedVolumes,
+  type VolumesByPath,
+} from "@/src/core/stack/convert/volume_keys.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { StackData } from "../model/stack.ts";
 
@@ -19,12 +24,20 @@ export const isFolderEntry = ({ Source }: StackData): boolean => Source.startsWi
  */
 export function listedVolumes(data: readonly StackData[], service: string): VolumesByPath {
   const entries = data.filter((entry) => entry.Service === service && !isFolderEntry(entry));
-  return Object.fromEntries(entries.map(({ Target, Source }) => [Target, Source]).reverse());
+  const byPath = new Map(entries.toReversed().map((entry) => [entry.Target, entry]));
+  return Object.fromEntries(
+    [...byPath].flatMap(([path, { Source, Replicas }]) => keyedVolumes(path, Source, Replicas)),
+  );
 }
 
 /** The entries of the list for a service's volumes. */
 export const volumeEntries = (Service: string, volumes: VolumesByPath): StackData[] =>
-  Object.entries(volumes).map(([Target, Source]) => ({ Service, Target, Source }));
+  [...groupedByPath(volumes)].map(([Target, { first, others }]) => ({
+    Service,
+    Target,
+    Source: first ?? volumeName({ Name: Service }, Target),
+    ...(others && { Replicas: others }),
+  }));
 
 /** Keeps one entry for each mount. `entries` must be sorted newest first. */
 export function newestForEachMount(entries: readonly StackData[]): StackData[] {

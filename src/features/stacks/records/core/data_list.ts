@@ -1,5 +1,5 @@
 /** Writes a stack's stored object, and keeps its list of data (`data_entries.ts`) up to date. */
-import { unnamedVolumes } from "@/src/core/stack/convert/unnamed_volumes.ts";
+import { keptVolumes } from "@/src/core/stack/convert/unnamed_volumes.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
 import { keptSubnets } from "./kept_subnets.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
@@ -34,7 +34,7 @@ export function storeStack(
 ): void {
   const before = tx.get("stack", name);
   const specs = servicesOf(tx, name).map(({ Spec }) => Spec);
-  const running = specs.flatMap((spec) => volumeEntries(spec.Name ?? "", unnamedVolumes(spec)));
+  const running = specs.flatMap((spec) => volumeEntries(spec.Name ?? "", keptVolumes(spec)));
   const Data = newestForEachMount([...running, ...added, ...before?.Data ?? []]);
   // The subnets that the stack's networks have kept from a takeover from Docker Compose. An empty
   // record is written only to replace an earlier one.

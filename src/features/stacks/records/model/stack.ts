@@ -21,6 +21,8 @@ const StackData = obj({
   Target: str,
   /** The volume's name, or the folder's path on its node. */
   Source: str,
+  /** The anonymous volumes that other replicas keep in its place, by slot or node id. */
+  Replicas: opt(map(str)),
   /** A folder as the file writes it, such as `./data`. */
   Path: opt(str),
   /** The node on which the folder began. */

@@ -2,10 +2,14 @@
  * Compares a stack's mounts under fleet with those under Docker Compose, for `fleet eject`. It
  * refuses compose files that would give a service other data than it has now.
  */
-import { mountsOf, pathOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
+import { MAX_RECORDED_SLOT } from "@/src/core/data/location/uses.ts";
+import { keptVolumes, mountsOf, pathOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
+import { volumeKey } from "@/src/core/stack/convert/volume_keys.ts";
+import { replicaVolume } from "@/src/model/data/replica_volumes.ts";
 import { cleanPath, dataTitle, isFolder } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
 import { isVolumeName } from "@/src/model/data/volume.ts";
+import { listedVolumes } from "../../records/core/data_entries.ts";
 import { servicesOf } from "../../records/core/stack_services.ts";
 import { type Leaving, refuseEject } from "./leaving_stack.ts";
 
@@ -21,10 +25,13 @@ export interface Use {
   /** The name or path at which Compose expects the data. */
   readonly nameUnderCompose: string;
   readonly isAnonymous: boolean;
+  /** The number of the container that gets the data. Only anonymous volumes have others than 1. */
+  readonly number: number;
 }
 
 /** Pairs each mount that `fleet up` would make with the mount that Compose would make. */
-export function usesOf({ mounts, request }: Leaving): Use[] {
+export function usesOf(view: View, leaving: Leaving): Use[] {
+  const { mounts, request } = leaving;
   const uses: Use[] = [];
   for (const [service, sourceByTarget] of Object.entries(mounts)) {
     for (const [target, source] of Object.entries(sourceByTarget)) {
@@ -46,8 +53,29 @@ export function usesOf({ mounts, request }: Leaving): Use[] {
         recordedName,
         nameUnderCompose,
         isAnonymous: !inFile,
+        number: 1,
       });
     }
+  }
+  return uses.flatMap((use) => use.isAnonymous ? usesOfContainers(view, leaving, use) : use);
+}
+
+/** Gives each of Compose's containers the anonymous volume of the replica with its number. */
+function usesOfContainers(view: View, { stack, nodeId, request }: Leaving, use: Use): Use[] {
+  const { service, target, recordedName: first } = use;
+  const spec = view.byName("service", service)?.Spec;
+  const kept = spec
+    ? keptVolumes(spec)
+    : listedVolumes(view.get("stack", stack)?.Data ?? [], service);
+  const withName = (number: number, name: string): Use => (
+    { ...use, number, recordedName: name, nameUnderCompose: name }
+  );
+  // Of a global service, Compose gets the volume of its own node.
+  const uses = [withName(1, kept[volumeKey(nodeId, target)] ?? first)];
+  const count = Math.min(request.Replicas[service] ?? 1, MAX_RECORDED_SLOT);
+  for (let number = 2; number <= count; number++) {
+    const name = kept[volumeKey(number, target)] ?? replicaVolume(first, number);
+    if (view.get("volume", name)) uses.push(withName(number, name));
   }
   return uses;
 }

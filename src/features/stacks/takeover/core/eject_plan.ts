@@ -4,6 +4,7 @@
  */
 import { FleetError } from "@/src/base/errors.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
+import { volumeKey } from "@/src/core/stack/convert/volume_keys.ts";
 import { REPO_LABEL } from "@/src/model/stacks/repo_names.ts";
 import { overlaps } from "@/src/model/data/task_data.ts";
 import { keptSubnets } from "../../records/core/kept_subnets.ts";
@@ -22,7 +23,7 @@ import { lastUndoneImages } from "../../images/core/undone_images.ts";
 export function planEject(view: View, leaving: Leaving): EjectPlan {
   const { stack, nodeId } = leaving;
   const services = servicesOf(view, stack);
-  const uses = usesOf(leaving);
+  const uses = usesOf(view, leaving);
   checkSameProject(view, leaving, uses);
   const needed = [...Map.groupBy(uses, ({ recordedName }) => recordedName).values()]
     .flatMap((usesOfData) => locateData(view, leaving, usesOfData) ?? []);
@@ -47,10 +48,10 @@ export function planEject(view: View, leaving: Leaving): EjectPlan {
 
 function anonymousVolumes(uses: readonly Use[]): EjectPlan["Anonymous"] {
   const byService: Record<string, Record<string, string>> = {};
-  for (const { service, target, recordedName, isAnonymous } of uses) {
+  for (const { service, target, recordedName, isAnonymous, number } of uses) {
     if (!isAnonymous) continue;
     byService[service] ??= {};
-    byService[service][target] = recordedName;
+    byService[service][volumeKey(number, target)] = recordedName;
   }
   return byService;
 }

@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { DataCluster } from "@/tests/support/data_cluster.ts";
 import { placeOfSlot } from "@/src/core/data/location/places.ts";
 import { STACK_LABEL } from "@/src/core/stack/naming.ts";
-import { mountsOf, pathOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
+import { replicasOf } from "@/src/model/services/service.ts";
+import { mountsOf, pathOf, withVolumes } from "@/src/core/stack/convert/unnamed_volumes.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { EjectPlan } from "../model/eject.ts";
 import { servicesOf } from "../../records/core/stack_services.ts";
@@ -39,7 +40,7 @@ function plan({ store }: DataCluster, written: Record<string, string> = {}): Eje
     Object.fromEntries(mountsOf(spec).map((mount) => [pathOf(mount), mount.Source!])),
   ]));
   const Deploy = { File: "", Folder: { Path: "/srv/shop", Home: "/root" } };
-  const Replicas = Object.fromEntries(specs.map(({ Name }) => [Name!, 1]));
+  const Replicas = Object.fromEntries(specs.map((spec) => [spec.Name!, replicasOf(spec)]));
   return planEject(store, {
     stack: "shop",
     nodeId: "h1",
@@ -57,6 +58,19 @@ Deno.test("volumes, folders and anonymous volumes return to Compose", async () =
     "h2:shop_db.bare shop_db.bare",
   ]);
   assert.deepEqual(Object.values(Anonymous["shop_db"]!), ["shop_db.bare"]);
+  assert.deepEqual(Left, []);
+});
+
+Deno.test("each replica's anonymous volumes return to Compose", async () => {
+  const kept = "ab".repeat(32);
+  const cluster = await shop([]);
+  cluster.change("shop_db", (spec) => withVolumes(spec, { "/v": "shop_db.v", "3:/v": kept }));
+  cluster.scale("shop_db", 3);
+  await cluster.run();
+  const { Data, Anonymous, Left } = plan(cluster, { "shop_db.v": "" });
+  const volumes = { "/v": "shop_db.v", "2:/v": "shop_db.v.replica-2", "3:/v": kept };
+  assert.deepEqual(Anonymous, { shop_db: volumes });
+  assert.deepEqual(Data.map(({ Name }) => Name), Object.values(volumes).sort());
   assert.deepEqual(Left, []);
 });
 

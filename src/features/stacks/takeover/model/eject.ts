@@ -51,7 +51,7 @@ export interface DataForCompose {
 export interface EjectPlan {
   readonly Node: string;
   readonly Data: readonly DataForCompose[];
-  /** For each service, the names of its anonymous volumes by their paths. */
+  /** For each service, the names of its anonymous volumes, as `VolumesByPath`. */
   readonly Anonymous: Readonly<Record<string, Readonly<Record<string, string>>>>;
   /** The image that each service has run last. */
   readonly Images: Readonly<Record<string, string>>;
