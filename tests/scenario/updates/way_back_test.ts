@@ -3,6 +3,7 @@ import { FleetError } from "@/src/base/errors.ts";
 import { clusterOf } from "@/src/model/view.ts";
 import { currentDeployment } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import { resultText } from "@/src/features/updates/job/model/update_texts.ts";
+import { rollbackMigration } from "@/src/features/updates/job/core/migration.ts";
 import { shopFile, withShop } from "./update_world.ts";
 import { VALUES_HEADER } from "@/src/api/sight/values.ts";
 import { historyEntriesOfUpdate } from "@/src/features/updates/core/events.ts";
@@ -38,6 +39,18 @@ Deno.test("neither an undo nor a rollback repeats an import, also with a checkpo
       assert.equal(currentDeployment(world.store, "shop")?.Result, "converged");
     }
   }
+});
+
+Deno.test("a rollback of 0.3.0 that the upgrade has cut off goes on after the migration", async () => {
+  using world = await updatedTo(2);
+  await world.ended();
+  await world.ask(UNDO);
+  const { StartedAt: _, ...Job } = world.state()!.Job!;
+  world.write((tx) => tx.update("update", { ...world.state()!, Job }));
+  world.write((tx) => rollbackMigration.convert(tx, world.state() as never));
+  assert.ok(world.state()!.Job!.StartedAt);
+  await world.ended();
+  assert.equal(world.runs(), 1);
 });
 
 Deno.test("an undo gives no consent to delete files, and goes on once there is room", async () => {
