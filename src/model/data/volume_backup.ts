@@ -96,7 +96,7 @@ export const MissingPart = obj({
 });
 export type MissingPart = Infer<typeof MissingPart>;
 
-export const JOB_KINDS = ["backup", "restore", "check"] as const;
+const JOB_KINDS = ["backup", "restore", "check"] as const;
 export type JobKind = typeof JOB_KINDS[number];
 
 /**

@@ -21,6 +21,11 @@ import { planOf } from "@/src/features/backups/restore/handlers/plan_query.ts";
 import { planAsideRestore } from "@/src/features/backups/restore/core/aside_plan.ts";
 import { sharesOfJob } from "@/src/features/updates/job/core/checkpoint_shares.ts";
 import { restoreServices } from "@/src/features/updates/undo/core/restore_services.ts";
+import { withPresentPaths } from "@/src/features/backups/restore/core/moved_snapshots.ts";
+import { planRecovery } from "@/src/features/backups/recovery/core/recovery_plan.ts";
+import { putStackBackups } from "@/src/features/backups/records/core/stack_records.ts";
+import { backupOfApp } from "@/src/features/stacks/status/core/protection.ts";
+import type { App } from "@/src/features/stacks/status/core/apps.ts";
 
 const MOUNTS = ["./files:/files", "$PWD/db:/db", "./conf:/conf:ro", "bound:/bound"];
 const PARTS = ["bound", "conf", "db", "files"];
@@ -193,6 +198,52 @@ Deno.test("a recovery takes a folder's old path only while the new one has no ba
   assert.doesNotMatch([...Apps[0]!.Unsaved, ...Emptied].join(), /shop\/files/);
   shop.world.change((tx) => beginAfterLoss(tx, "node1", { snapshots: [newer, old], files: [] }));
   assert.equal(store.get("volume", old.Volume)?.Awaited, undefined);
+});
+
+Deno.test("a recovery awaits a moved folder at today's path, also while its app is down", async () => {
+  for (const isDown of [false, true]) {
+    await using shop = await savedShop();
+    await shop.move();
+    if (isDown) await shop.world.fleet("down", { at: "shop2" });
+    const { store, root } = shop.world;
+    const [old, files] = [`${root}/shop/files`, `${root}/shop2/files`];
+    const Time = "2027-01-01T00:00:00Z";
+    const snapshot = {
+      ID: "a",
+      Moment: "a",
+      Stack: "shop",
+      Volume: old,
+      Slots: ["shop_app.1"],
+      Time,
+    };
+    shop.world.change((tx) => beginAfterLoss(tx, "node1", { snapshots: [snapshot], files: [] }));
+    const awaited = [old, files].map((name) => store.get("volume", name)?.Awaited?.[0]?.BackupAt);
+    assert.deepEqual(awaited, [undefined, Time]);
+    assert.equal(withPresentPaths(store, [snapshot])[0]!.Volume, files);
+  }
+});
+
+Deno.test("a recovery does not say that an app waits for lost data that it no longer mounts", async () => {
+  await using shop = await savedShop();
+  const { store } = shop.world;
+  shop.world.change((tx) => beginAfterLoss(tx, "node1", { snapshots: [], files: [] }));
+  assert.match(planRecovery(store, []).Lost.join(), /files of shop_app.1 has no backup: .* reset/);
+  await shop.world.fleet("down");
+  const lost = planRecovery(store, []).Lost.join();
+  assert.match(lost, /files of shop_app.1 has no backup, and no service mounts it now/);
+  assert.doesNotMatch(lost, /to start without it/);
+});
+
+Deno.test("the status counts a folder's backup from before its move", async () => {
+  await using shop = await savedShop();
+  await shop.move();
+  const GoodBackup = { ID: "j", At: "2026-01-01T00:00:00Z", Names: shop.pathsIn("shop") };
+  shop.world.change((tx) => putStackBackups(tx, "shop", { GoodBackup, Filled: GoodBackup.Names }));
+  const { store, root } = shop.world;
+  const volume = store.get("volume", `${root}/shop2/files`)!;
+  const data = [{ volume, place: volume.Places[0]! }];
+  const app = { kind: "stack", name: "shop", data } as unknown as App;
+  assert.deepEqual(backupOfApp(store, app), { Kind: "whole", At: GoodBackup.At });
 });
 
 Deno.test("a moved app that was removed comes back from the backup alone", async () => {

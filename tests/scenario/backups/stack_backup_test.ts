@@ -18,6 +18,10 @@ import { makeTask } from "../../support/make_task.ts";
 import { SHOP, shopFile, stackDataWorld } from "../volumes/stack_data_world.ts";
 import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
 import { until } from "../../support/until.ts";
+import { timeText } from "@/src/model/meta.ts";
+import { storeStackJob } from "@/src/features/backups/records/core/stack_records.ts";
+import { hasPendingBackups } from "@/src/features/backups/checks/core/due_checks.ts";
+import { hasRepositoryJob } from "@/src/features/backups/recovery/leader/repository_events.ts";
 
 const HOUR_MS = 3_600_000;
 const DORA: Person = { id: "dora", name: "dora", role: "deployer", stacks: ["shop"] };
@@ -425,4 +429,27 @@ Deno.test("only an administrator's restore writes a project, and it ends althoug
     assert.equal(world.requests.has("project-write"), !person);
     assert.match(ProjectNote, person ? /^$/ : /not written: the disk is full/);
   }
+});
+
+Deno.test("the backup of an app whose parts have no records runs, and holds up checks", async () => {
+  using world = await stackDataWorld();
+  const Parts = [{ Name: "/srv/site/html", NodeID: "node2", Slots: [] }];
+  const StartedAt = timeText(world.clock.now());
+  const job = { ID: "j", Kind: "backup", StartedAt, Author: "", Phase: "wait", Parts } as const;
+  const release = world.hold("h2 backup-read");
+  world.write((tx) => storeStackJob(tx, "site", job));
+  await world.clock.settle();
+  assert.deepEqual([hasPendingBackups(world.store), hasRepositoryJob(world.store)], [true, true]);
+  await release();
+  const { Job, GoodBackup } = world.store.get("backup", "site")!;
+  assert.deepEqual([Job, GoodBackup?.Names], [undefined, ["/srv/site/html"]]);
+});
+
+Deno.test("a backup notes which data had files", async () => {
+  using world = await stackDataWorld();
+  const media = world.store.get("volume", "shop_media")!;
+  const Places = [{ ...media.Places[0]!, Filled: false }];
+  world.write((tx) => tx.update("volume", { ...media, Places }));
+  await world.ask(`${SHOP}/backup`, {});
+  assert.deepEqual(world.state().Filled?.toSorted(), ["shop_db", "shop_files"]);
 });

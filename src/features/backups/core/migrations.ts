@@ -3,12 +3,9 @@ import type { Migration } from "@/src/core/control/migrations.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
 import type { JobResult } from "@/src/model/data/volume_backup.ts";
-import type { StackBackups } from "../records/model/stack_backup.ts";
-import { putStackBackups } from "../records/core/stack_records.ts";
 
 export const migrations: readonly Migration[] = [
   { to: 8, table: "volume", convert: addReasons },
-  { to: 8, table: "backup", convert: removeFilled },
 ];
 
 /**
@@ -34,8 +31,4 @@ function withReason(result: JobResult): JobResult {
   if (Reason) return result;
   if (/^snapshot \w+ cannot be read/.test(Problem)) return { ...result, Reason: "unread" };
   return Problem.includes("fleet volume restore") ? { ...result, Reason: "other-data" } : result;
-}
-
-function removeFilled(tx: Transaction, { ID, Filled }: StackBackups): void {
-  if (Filled) putStackBackups(tx, ID, { Filled: undefined });
 }

@@ -8,7 +8,6 @@ import { messageOf } from "@/src/base/errors.ts";
 import { dueBackups, isBackupDue } from "../schedules/core/due_backups.ts";
 import { dueStacks } from "../schedules/core/stack_schedules.ts";
 import { clusterOf } from "@/src/model/view.ts";
-import type { Volume } from "@/src/model/data/volume.ts";
 import type { JobKind, VolumeJob } from "@/src/model/data/volume_backup.ts";
 import { type JobRun, jobRun, RETRY_MS, type StackTools } from "../jobs/job_run.leader.ts";
 import { MendedParts } from "../save/leader/mended_parts.ts";
@@ -17,7 +16,7 @@ import type { CallWatch } from "@/src/model/calls/call_node.ts";
 import { REPAIR } from "../records/model/damage_words.ts";
 import { currentCheck } from "../records/model/repository_check.ts";
 import { removeOldBackups, type TidyRequest } from "./remove_old_backups.ts";
-import { type QueuedJob, queuedJob, queueOf } from "./queued_jobs.ts";
+import { concernsQueue, type QueuedJob, queueOf } from "./queued_jobs.ts";
 import { type JobQueue, runStackJob, runVolumeJob } from "./run_one_job.ts";
 
 const POLL_EVERY_MS = 10_000;
@@ -86,12 +85,8 @@ export class VolumeBackups {
     this.#leading = signal;
     const { store, clock } = this.#work.options;
     const unsubscribe = store.onApply((changes) => {
-      const concernsJobs = changes.some((change) =>
-        change.table === "volume" &&
-        (queuedJob(change.object) ?? queuedJob(change.previous)) !== undefined
-      );
-      if (concernsJobs) this.#syncWithStore(signal);
-    }, ["volume"]);
+      if (changes.some(concernsQueue)) this.#syncWithStore(signal);
+    }, ["volume", "backup"]);
     let cancelTimer = () => {};
     const pollSchedules = () => {
       this.#startDue().catch((error: unknown) =>
@@ -158,19 +153,19 @@ export class VolumeBackups {
   #syncWithStore(signal: AbortSignal): void {
     if (signal.aborted) return;
     const queue = queueOf(this.#work.options.store);
-    const storedIds = new Set(queue.map(({ job }) => job.ID));
+    const storedIds = new Set(queue.map((job) => job.ID));
     for (const [id, { control }] of this.#running) {
       if (!storedIds.has(id)) control.abort();
     }
     if (this.#isQueuePaused) return;
-    for (const { volume, job } of queue) {
+    for (const job of queue) {
       const sameKind = [...this.#running.values()].filter(({ kind }) => kind === job.Kind);
       if (this.#running.has(job.ID) || sameKind.length >= MAX_AT_ONCE[job.Kind]) continue;
-      this.#startJob(volume, job, signal);
+      this.#startJob(job, signal);
     }
   }
 
-  #startJob(volume: Volume, job: QueuedJob, leading: AbortSignal): void {
+  #startJob(job: QueuedJob, leading: AbortSignal): void {
     const control = new AbortController();
     this.#running.set(job.ID, { kind: job.Kind, control });
     this.#tidying?.abort();
@@ -182,9 +177,10 @@ export class VolumeBackups {
         this.#hasMetDamage = true;
       },
     };
-    const done = job.Stack === undefined
-      ? runVolumeJob(queue, volume.ID, volume.Job!, control.signal)
-      : runStackJob(queue, job.Stack, job.ID, control.signal);
+    const { store } = this.#work.options;
+    const done = job.table === "volume"
+      ? runVolumeJob(queue, job.name, store.get("volume", job.name)!.Job!, control.signal)
+      : runStackJob(queue, job.name, job.ID, control.signal);
     done.catch(async (error: unknown) => {
       noteFailure(this.#work.options, "the end of a backup was not stored", error);
       // The job is still in the store, so it will run again. Pause before it does. Otherwise,

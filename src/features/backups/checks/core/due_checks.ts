@@ -33,6 +33,10 @@ export function backupsSinceMs(view: View): number {
     const job = reservationOf(volume);
     if (job?.Kind === "backup") oldestMs = Math.min(oldestMs, timeMs(job.StartedAt));
   }
+  // A stack that has only project parts reserves no volume.
+  for (const { Job } of view.all("backup")) {
+    if (Job?.Kind === "backup") oldestMs = Math.min(oldestMs, timeMs(Job.StartedAt));
+  }
   return oldestMs;
 }
 

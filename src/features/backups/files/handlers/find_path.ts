@@ -15,9 +15,13 @@ import { isInside } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
 import { chosenBackup, readRecord } from "../../restore/handlers/restore_request.ts";
 import { backupsOf } from "../../restore/handlers/list_backups.ts";
-import type { StackBackup, StackRecord } from "../../records/model/stack_backup.ts";
+import {
+  earlierPaths,
+  type StackBackup,
+  type StackRecord,
+} from "../../records/model/stack_backup.ts";
 import { askAnyNode } from "../../repository/handlers/read_repository.ts";
-import { earlierPaths, movesSince } from "../../restore/core/moved_project.ts";
+import { movesSince } from "../../restore/core/moved_project.ts";
 import { movedRecord } from "../../restore/core/moved_record.ts";
 import { checkOwnData } from "../../restore/core/restore_rights.ts";
 import { checkSound, isRestricted } from "../../restore/core/stack_rehearsal.ts";

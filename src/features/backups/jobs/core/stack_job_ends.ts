@@ -45,7 +45,7 @@ export function endStackJob(context: ControlContext, end: JobEnd): null {
   if (result.Problem === undefined) endWaitAtOldPaths(tx, job);
   release(tx, id);
   if (job.Kind === "restore") putStackBackups(tx, name, { LastRestore: result });
-  else recordBackup(tx, name, result);
+  else recordBackup(tx, name, result, saved);
   return null;
 }
 

@@ -14,6 +14,7 @@ import { isProjectPart } from "../../records/model/project_parts.ts";
 import { awaitsProjectFile, endWaitForFile } from "./restored_files.ts";
 import { saveVolume } from "@/src/core/control/volume_places.ts";
 import { withRestoredData } from "./restored_data.ts";
+import { namesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
 
 /** Records in the volume's own record that the job has saved or restored this part. */
 export function recordPart(
@@ -55,7 +56,19 @@ function recallBackup(tx: Transaction, Stack: string, name: string, NodeID: stri
 }
 
 /** Only a backup with all of its parts becomes the stack's `GoodBackup`. */
-export function recordBackup(tx: Transaction, stack: string, result: StackResult): void {
-  const isWhole = result.Problem === undefined && !result.Missing;
-  putStackBackups(tx, stack, { LastBackup: result, ...(isWhole && { GoodBackup: result }) });
+export function recordBackup(
+  tx: Transaction,
+  stack: string,
+  result: StackResult,
+  saved: readonly StackPart[],
+): void {
+  if (result.Problem !== undefined || result.Missing) {
+    putStackBackups(tx, stack, { LastBackup: result });
+    return;
+  }
+  // `Filled` remembers which data had files, because only the record of empty data may be dropped.
+  const filled = saved.filter(({ Name, NodeID }) =>
+    placeOn(tx.get("volume", Name), NodeID)?.Filled
+  );
+  putStackBackups(tx, stack, { LastBackup: result, GoodBackup: result, Filled: namesOf(filled) });
 }

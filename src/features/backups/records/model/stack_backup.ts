@@ -39,6 +39,7 @@ import { type StackDataPlan, StackPart } from "@/src/features/volumes/jobs/stack
 import { BackupOrigin } from "./backup_origin.ts";
 import { Blank } from "@/src/model/data/blank_data.ts";
 import { Originals } from "@/src/model/project_files/originals_schema.ts";
+import { storedStack } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 
 /** The id, in the table `backup`, of the entry whose plan covers all stacks. */
 export const ALL_STACKS = "*";
@@ -157,7 +158,10 @@ export const StackBackups = obj({
   LastBackup: opt(StackResult),
   /** The last whole backup. */
   GoodBackup: opt(StackResult),
-  /** Has no effect. A migration removes it. */
+  /**
+   * The volumes and folders that were not empty in `GoodBackup`. They are listed here, because a
+   * volume's own entry in the store is removed when a person gives up its data.
+   */
   Filled: opt(list(str)),
   LastRestore: opt(StackResult),
 });
@@ -180,7 +184,20 @@ export function newestBackup(view: View, stack: string): StackResult | undefined
 
 /** Whether the stack's last whole backup is known to lack a volume or folder. */
 export const lastBackupLacks = (view: View, stack: string, name: string): boolean =>
-  view.get("backup", stack)?.GoodBackup?.Names?.includes(name) === false;
+  view.get("backup", stack)?.GoodBackup?.Names?.includes(name) === false &&
+  !wasSavedBeforeMove(view, stack, name);
+
+/** Whether that backup has the folder at a path from which it has moved since. */
+export function wasSavedBeforeMove(view: View, stack: string, folder: string): boolean {
+  const { Names = [] } = view.get("backup", stack)?.GoodBackup ?? {};
+  return earlierPaths(view, stack, folder).some((path) => Names.includes(path));
+}
+
+/** The paths that a folder of the stack had before it moved. */
+export function earlierPaths(view: View, stack: string, folder: string): string[] {
+  return (storedStack(view, stack)?.Data ?? [])
+    .flatMap(({ Source, Earlier = [] }) => Source === folder ? Earlier : []);
+}
 
 /** What a stack runs. Services name their networks, because ids do not outlast `fleet down`. */
 export const StackState = obj({

@@ -11,6 +11,7 @@ import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
 import { type AwaitedData, isReplica } from "@/src/model/data/volume_backup.ts";
+import { servicesMounting } from "@/src/model/relations.ts";
 
 /** The data that one lost node had in one volume or folder. */
 export interface LostData {
@@ -34,10 +35,13 @@ export function missingNodes(view: View, unplanned: readonly LostData[]): string
   return [...forData, ...forServices];
 }
 
-export function dataWithoutBackup(unplanned: readonly LostData[]): string[] {
+export function dataWithoutBackup(view: View, unplanned: readonly LostData[]): string[] {
   return unplanned.filter(({ data }) => !data.BackupAt).map(({ name, data }) => {
     const command = `fleet volume reset ${shellWord(name)}`;
-    return `${titleOf(name, data)} has no backup: to start without it, run ${command}`;
+    const lost = `${titleOf(name, data)} has no backup`;
+    return servicesMounting(view, name).length > 0
+      ? `${lost}: to start without it, run ${command}`
+      : `${lost}, and no service mounts it now: to give it up, run ${command}`;
   });
 }
 

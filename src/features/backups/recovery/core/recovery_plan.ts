@@ -58,7 +58,7 @@ export function planRecovery(
     }),
     Notes: backupNotes(view, taken, usable),
     Waiting: missingNodes(view, unplanned),
-    Lost: [...dataWithoutBackup(unplanned), ...imagesWithoutBackup(view)],
+    Lost: [...dataWithoutBackup(view, unplanned), ...imagesWithoutBackup(view)],
   };
 }
 

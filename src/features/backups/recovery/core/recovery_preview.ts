@@ -4,13 +4,14 @@ import { dataTitle } from "@/src/model/data/task_data.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import { stackOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import { backupIdOf, type Snapshot } from "../../records/model/snapshot.ts";
-import { earlierPaths, laterPaths } from "../../restore/core/moved_project.ts";
+import { laterPaths } from "../../restore/core/moved_project.ts";
 import { snapshotsForAll } from "../../restore/core/restore_plan.ts";
 import type { AppPreview, RecoveryPreview } from "../recovery.model.ts";
 import { backupNotes } from "./recovery_notes.ts";
 import { savedData } from "./lost_data.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
 import { serviceOfSlot } from "@/src/core/data/location/task_data.ts";
+import { withPresentPaths } from "../../restore/core/moved_snapshots.ts";
 
 /** One node's volume or folder, with the snapshot that brings it back. */
 interface AppData {
@@ -21,15 +22,15 @@ interface AppData {
 }
 
 /** @param view the saved state */
-export function previewRecovery(view: View, snapshots: readonly Snapshot[]): RecoveryPreview {
+export function previewRecovery(view: View, listed: readonly Snapshot[]): RecoveryPreview {
+  const snapshots = withPresentPaths(view, listed);
   const byName = Map.groupBy(snapshotsForAll(view, snapshots), ({ Volume }) => Volume);
   const data = [...view.all("volume")].flatMap((volume) =>
     savedData(view, volume, byName.get(volume.ID) ?? []).flatMap(({ entry, snapshot, waits }) =>
       appsOf(volume, entry.Slots).map((app): AppData => ({
         app,
         name: volume.ID,
-        snapshot: snapshot ??
-          earlierPaths(view, app, volume.ID).flatMap((path) => byName.get(path) ?? [])[0],
+        snapshot,
         startsEmpty: !snapshot && !waits && volume.Places.some(({ Filled }) => Filled),
       }))
     )

@@ -20,9 +20,8 @@ import { blankAfterLoss, lostData } from "./lost_data.ts";
 import { moveStandIns } from "../../save/core/saved_networks.ts";
 import { shownUrl } from "@/src/features/volumes/replace/model/repository_access.ts";
 import type { Blank } from "@/src/model/data/blank_data.ts";
-import { withoutOldPaths } from "../../restore/core/moved_project.ts";
-import { snapshotsForAll } from "../../restore/core/restore_plan.ts";
 import { lostProjectFiles } from "./lost_project_files.ts";
+import { withPresentPaths } from "../../restore/core/moved_snapshots.ts";
 
 /** What the recovery has found in the backup repository besides the saved store. */
 export interface Salvage {
@@ -37,8 +36,9 @@ export interface Salvage {
  * `nodeId` keeps its name and labels, so that the services that are pinned to it can run.
  */
 export function beginAfterLoss(tx: Transaction, nodeId: string, salvage: Salvage): void {
-  noteNewestBackups(tx, salvage.snapshots);
-  const byName = Map.groupBy(withoutPassedOver(tx, salvage.snapshots), ({ Volume }) => Volume);
+  const saved = withPresentPaths(tx, salvage.snapshots);
+  noteNewestBackups(tx, saved);
+  const byName = Map.groupBy(saved, ({ Volume }) => Volume);
   // This needs the old nodes and tasks, so it comes before their removal.
   const awaited = new Map<string, AwaitedData[]>();
   const blanks = new Map<string, Blank | undefined>();
@@ -47,7 +47,7 @@ export function beginAfterLoss(tx: Transaction, nodeId: string, salvage: Salvage
     awaited.set(volume.ID, lostData(tx, volume, snapshots));
     blanks.set(volume.ID, blankAfterLoss(tx, volume, snapshots));
   }
-  for (const [ID, file] of lostProjectFiles(tx, salvage.snapshots)) {
+  for (const [ID, file] of lostProjectFiles(tx, saved)) {
     if (!tx.get("volume", ID)) tx.create("volume", { ID, Places: [] });
     awaited.set(ID, [file]);
   }
@@ -62,13 +62,6 @@ export function beginAfterLoss(tx: Transaction, nodeId: string, salvage: Salvage
   // Each feature corrects its own records, such as those of the images that the registry has.
   const files = new Set(salvage.files);
   for (const feature of controlFeatures(tx)) feature.afterLoss?.(tx, nodeId, files);
-}
-
-/** The old path of a moved folder is awaited only if the recovery takes a snapshot of it. */
-function withoutPassedOver(tx: Transaction, snapshots: readonly Snapshot[]): Snapshot[] {
-  const taken = [...withoutOldPaths(tx, snapshots), ...snapshotsForAll(tx, snapshots)];
-  const names = new Set(taken.map(({ Volume }) => Volume));
-  return snapshots.filter(({ Volume }) => names.has(Volume));
 }
 
 /**

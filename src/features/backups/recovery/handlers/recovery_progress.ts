@@ -6,7 +6,6 @@ import type { Backend } from "@/src/api/backend.ts";
 import { planRecovery } from "../core/recovery_plan.ts";
 import type { RecoveryPlan } from "../recovery.model.ts";
 import type { PlannedRestore } from "../../records/model/snapshot.ts";
-import { snapshotsOf } from "../../repository/handlers/read_repository.ts";
 import { withRoom } from "../../restore/handlers/room_in_plans.ts";
 import { stackBackups } from "../../restore/handlers/list_backups.ts";
 import { missingDisks, missingPaths } from "./missing_paths.ts";
@@ -22,6 +21,7 @@ import { planStackRestore, previewRestore } from "../../restore/handlers/restore
 import { FleetError } from "@/src/base/errors.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { isTemporary } from "@/src/base/retry.ts";
+import { presentSnapshots } from "../../restore/handlers/plan_query.ts";
 
 /** Plans the next restores, and adds what the nodes say about their paths, room and disks. */
 export async function recoveryPlan(
@@ -35,7 +35,7 @@ export async function recoveryPlan(
   );
   // `undefined` in place of a name lists the snapshots of all volumes and folders.
   const snapshots = awaitsData
-    ? await snapshotsOf(backend, undefined, signal, { newest: true })
+    ? await presentSnapshots(backend, undefined, signal, { newest: true })
     : [];
   const backups = snapshots.some(({ Stack }) => Stack) ? await stackBackups(backend, signal) : [];
   const { value: { ofVolumes, mismatches } } = await backend.read((view) => {

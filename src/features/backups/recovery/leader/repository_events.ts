@@ -7,14 +7,20 @@ import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
 
 /** Whether a job other than a move has reserved the volume. */
-export const mayUseRepository = (volume: Volume): boolean =>
-  !volume.Move && !!reservationOf(volume);
+const mayUseRepository = (volume: Volume): boolean => !volume.Move && !!reservationOf(volume);
 
 export const hasRepositoryJob = (view: View): boolean =>
-  [...view.all("volume")].some(mayUseRepository);
+  [...view.all("volume")].some(mayUseRepository) || [...view.all("backup")].some(({ Job }) => Job);
 
-/** Whether a job that may use the repository has just released a volume. */
+/** Whether the changed record has a job that may use the repository. */
+export function hasJob(change: Applied): boolean {
+  if (change.table === "backup") return change.object.Job !== undefined;
+  return change.table === "volume" && mayUseRepository(change.object);
+}
+
+/** Whether a job that may use the repository has just ended. */
 export function endsJob(change: Applied): boolean {
+  if (change.table === "backup") return Boolean(change.previous?.Job) && !change.object.Job;
   if (change.table !== "volume" || !change.previous) return false;
   return mayUseRepository(change.previous) && !mayUseRepository(change.object);
 }

@@ -21,8 +21,8 @@ import {
   changesRepository,
   endsJob,
   endsStackRestore,
+  hasJob,
   hasRepositoryJob,
-  mayUseRepository,
 } from "./repository_events.ts";
 import { saveStateAndImages, type StateSource } from "./save_state.ts";
 
@@ -98,7 +98,7 @@ export class StateBackups {
   }
 
   #onChange(change: Applied): void {
-    if (change.table === "volume" && mayUseRepository(change.object)) this.#tidying?.abort();
+    if (hasJob(change)) this.#tidying?.abort();
     if (change.table === "node" && change.op === "remove") this.#nodes.forget(change.object.ID);
     // A new repository or password must get a state at once.
     if (changesRepository(change)) this.#waiveGap();

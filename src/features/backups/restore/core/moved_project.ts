@@ -52,12 +52,6 @@ export function movesSince(view: View, record: StackRecord): PathMove[] {
   return [...moves, ...project];
 }
 
-/** The paths that a folder of the stack had before it moved. */
-export function earlierPaths(view: View, stack: string, folder: string): string[] {
-  return (storedStack(view, stack)?.Data ?? [])
-    .flatMap(({ Source, Earlier = [] }) => Source === folder ? Earlier : []);
-}
-
 /** Leaves out the snapshots of a folder's old path, if others have that folder at its present path. */
 export function withoutOldPaths(view: View, snapshots: readonly Snapshot[]): Snapshot[] {
   const saved = new Set(snapshots.map(({ Volume }) => Volume));

@@ -7,14 +7,16 @@ import { servicesMounting } from "@/src/model/relations.ts";
 import type { View } from "@/src/model/view.ts";
 import {
   stackNames,
+  storedStack,
   storedVersions,
   versionInUse,
 } from "@/src/features/stacks/versions/model/stack_lookups.ts";
-import { servicesOf, stackDatasets } from "@/src/features/volumes/inventory/core/stack_data.ts";
+import { servicesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import type { Snapshot } from "../../records/model/snapshot.ts";
-import type { PathMove } from "../../records/model/stack_backup.ts";
+import { earlierPaths, type PathMove } from "../../records/model/stack_backup.ts";
 import { pathsReadBy } from "../../schedules/core/project_parts.ts";
-import { earlierPaths, mountedNames, movedPath, projectMoves } from "./moved_project.ts";
+import { mountedNames, movedPath, projectMoves } from "./moved_project.ts";
+import type { Version } from "@/src/features/stacks/records/model/stack.ts";
 
 export interface FolderMove extends PathMove {
   readonly Stack: string;
@@ -31,7 +33,7 @@ function movesOfStack(view: View, Stack: string): FolderMove[] {
     .map(({ From, To }) => ({ From: To, To: From }));
   const mounted = servicesOf(view, Stack)
     .flatMap((service) => [...mountedNames(service.Spec), ...pathsReadBy(service)]);
-  const inUse = mounted.length > 0 ? mounted : stackDatasets(view, Stack).map(({ name }) => name);
+  const inUse = mounted.length > 0 ? mounted : deployedPaths(view, present);
   return [...new Set(inUse)].filter(isFolder).flatMap((To) => {
     const inFormerFolders = waysBack.map((wayBack) => movedPath([wayBack], To));
     const before = new Set([...earlierPaths(view, Stack, To), ...inFormerFolders]);
@@ -39,11 +41,19 @@ function movesOfStack(view: View, Stack: string): FolderMove[] {
   });
 }
 
+/** What a stack that is down will mount again. */
+function deployedPaths(view: View, { Stack, Folder }: Version): string[] {
+  // The list has the newest entries first.
+  const listed = Map.groupBy(storedStack(view, Stack)?.Data ?? [], ({ Path }) => Path);
+  const newest = [...listed.values()].map(([entry]) => entry!);
+  return [...newest, ...Folder?.Paths ?? []].map(({ Source }) => Source);
+}
+
 /** Renames the snapshots of moved folders. `SavedAs` keeps the name that the repository knows. */
 export function withPresentPaths(
   view: View,
   snapshots: readonly Snapshot[],
-  moves: readonly FolderMove[],
+  moves: readonly FolderMove[] = folderMoves(view),
 ): Snapshot[] {
   return snapshots.map((snapshot) => {
     const { Volume, With, Missing } = snapshot;

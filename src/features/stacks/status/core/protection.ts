@@ -3,7 +3,10 @@ import { failedBackup, goodBackupAt } from "@/src/core/data/jobs/backup_state.ts
 import { hasCopyOf } from "@/src/core/data/location/places.ts";
 import type { View } from "@/src/model/view.ts";
 import { volumeBackupCheck } from "@/src/features/backups/records/model/volume_backup_check.ts";
-import { backupsOfStack } from "@/src/features/backups/records/model/stack_backup.ts";
+import {
+  backupsOfStack,
+  wasSavedBeforeMove,
+} from "@/src/features/backups/records/model/stack_backup.ts";
 import type { AppBackup } from "../app_status.model.ts";
 import type { App, AppData } from "./apps.ts";
 
@@ -37,6 +40,7 @@ function savedAt(view: View, app: App, { volume, place }: AppData): string | und
   const own = goodBackupAt(volume, place);
   if (own || volume.LastBackup) return own?.At;
   const { GoodBackup, Filled = [] } = stackBackups(view, app) ?? {};
+  if (GoodBackup && wasSavedBeforeMove(view, app.name, volume.ID)) return GoodBackup.At;
   const wasSavedEmpty = GoodBackup?.Names?.includes(volume.ID) && !Filled.includes(volume.ID);
   return wasSavedEmpty ? GoodBackup!.At : undefined;
 }
