@@ -10,7 +10,7 @@ import { namesIn } from "../../disks/adapters/folders.ts";
 import { NodeVolumes } from "../../node_volumes/node_volumes.adapters.ts";
 import { undoneNote } from "../../replace/model/old_data_words.ts";
 
-const { test } = needing("mount rights", "rsync", "mkfs.ext4", "mkfs.xfs");
+const { test } = needing("mount rights", "rsync", "mkfs.ext4", "mkfs.xfs", "python3");
 const { signal } = new AbortController();
 
 function rollBack(checkpoints: Checkpoints, { names, at }: { names: string[]; at: string }) {
@@ -200,6 +200,26 @@ test("an undo on a full disk moves new and changed files to the engine's disk, o
   assert.deepEqual([await sh(`cd '${path}'; ${SUMS}`), kind, others], [failed, "changes", []]);
   assert.match(Note!, /^only the files of .* that differed are set aside; 1 new file of/);
   assert(Note!.endsWith(`is set aside in ${path}`), Note);
+});
+
+test("a full tmpfs gets a file back that changed through a mapping after the comparison", async () => {
+  await using world = await node();
+  const { sh } = world;
+  await sh(`mv disk/data .; mount -t tmpfs -o size=10m none disk; mv data disk
+    head -c 6M /dev/urandom >disk/data/table`);
+  const [checkpoints, wish] = [world.boot(), world.wish()];
+  await checkpoints.copy(wish, signal);
+  await checkpoints.finish(wish, signal);
+  const parts = wish.names.map((name) => ({ name, version: wish.at }));
+  const request = { at: new Date().toISOString(), parts };
+  await checkpoints.replace("stage", request, signal);
+  // After a read, the page is mapped for writing, so the write sets no time.
+  await sh(`python3 -c 'import mmap, os
+page = mmap.mmap(os.open("disk/data/a", os.O_RDWR), 0)
+page[0]
+page[0:3] = b"new"'`);
+  await checkpoints.replace("replace", request, signal);
+  assert.equal(await sh("cat disk/data/a"), "one\n");
 });
 
 /** The agent's own children do not count, so a grandchild holds the file. */

@@ -62,6 +62,10 @@ export class WriteBarrier {
     return this.#lockless.has(id) && Math.abs(this.atMs - ctimeMs) < LOCKLESS_WRITE_MS;
   }
 
+  isMapped({ id }: StampedFile): boolean {
+    return this.#open.get(id)?.isMapped ?? false;
+  }
+
   /** Waits for the write calls in the included files. */
   async wait(signal?: AbortSignal): Promise<void> {
     const ids = [...this.#included];
@@ -90,10 +94,14 @@ function isDirect(link: string): boolean {
   }
 }
 
-/** Waits for the writes in this data. Returns the files that can still change without a new ctime. */
+/**
+ * Waits for the writes in this data. Returns the files that can still change without a new ctime.
+ * On a tmpfs those are all files, or only the mapped ones for a caller that `rereadsTmpfs` anyway.
+ */
 export async function awaitWrites(
   paths: readonly string[],
   signal: AbortSignal,
+  { rereadsTmpfs = false }: { readonly rereadsTmpfs?: boolean } = {},
 ): Promise<Set<BytePath>> {
   const barrier = await WriteBarrier.open(signal);
   const mounts = readMounts();
@@ -105,9 +113,8 @@ export async function awaitWrites(
   await walk(paths.map(bytePath), { only: ["-type", "f"], signal }, (entry) => {
     const file = stampedFile(entry);
     barrier.include(file);
-    if (barrier.mayOutlastWait(file) || isOnTmpfs(entry.path)) {
-      unfinished.add(entry.path);
-    }
+    const isInDoubtOnTmpfs = (!rereadsTmpfs || barrier.isMapped(file)) && isOnTmpfs(entry.path);
+    if (barrier.mayOutlastWait(file) || isInDoubtOnTmpfs) unfinished.add(entry.path);
   });
   await barrier.wait(signal);
   return unfinished;

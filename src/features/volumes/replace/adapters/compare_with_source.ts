@@ -7,6 +7,7 @@ import { FleetError } from "@/src/base/errors.ts";
 import { takeLines } from "@/src/adapters/host/child_output.ts";
 import { bytePath } from "../../disks/adapters/byte_paths.ts";
 import { flush } from "../../disks/adapters/folders.ts";
+import { mountOf, readMounts } from "../../disks/adapters/mounts.ts";
 import { awaitWrites } from "../../freeze/adapters/write_barrier.ts";
 import type { Area } from "./areas.ts";
 import { stampReader } from "./compare_with_tree.ts";
@@ -75,7 +76,7 @@ export async function compareWithSource(
     return { stamps, isSame: () => false };
   }
   if (Date.now() - lastChangeMs < SETTLE_MS) await pause(SETTLE_MS, signal);
-  const unfinished = await awaitWrites([area.path], signal);
+  const unfinished = await awaitWrites([area.path], signal, { rereadsTmpfs: true });
   // After a flush, the next write to a mapped page changes the file's stamp.
   await flush(area.path);
   const equal = await pathsWithEqualContents(area, source, signal);
@@ -88,16 +89,20 @@ export async function compareWithSource(
 /** Whether no program has changed or removed one of the files `staying` since the comparison. */
 export async function areStillUnchanged(
   area: Area,
-  staying: HashSet,
-  stamps: HashSet,
+  source: Source,
+  { staying, stamps }: { readonly staying: HashSet; readonly stamps: HashSet },
   signal: AbortSignal,
 ): Promise<boolean> {
   if (staying.size === 0) return true;
   await flush(area.path);
+  // A write to a mapped file of a tmpfs changes no stamp, so the files there are read again.
+  const isOnTmpfs = mountOf(readMounts(), area.path).type === "tmpfs";
+  const equal = isOnTmpfs ? await pathsWithEqualContents(area, source, signal) : staying;
   const stampOf = stampReader();
   let unchangedCount = 0;
   await listTree(area.path, { holes: area.holes, signal }, (entry) => {
-    if (staying.has(entry.path) && stamps.has(stampOf(area.path, entry))) unchangedCount++;
+    if (!staying.has(entry.path) || !equal.has(entry.path)) return;
+    if (stamps.has(stampOf(area.path, entry))) unchangedCount++;
   });
   return unchangedCount === staying.size;
 }

@@ -216,9 +216,10 @@ function withEarlierDeletions(
 async function isPlanCurrent(job: OpenJob, layout: Layout, signal: AbortSignal): Promise<boolean> {
   if (JSON.stringify(job.layout) !== JSON.stringify(layout)) return false;
   if (!job.staging.isIntact) return false;
-  for (const { area, selection, stamps } of job.staging.plans) {
+  const { plans, source } = job.staging;
+  for (const { area, selection: { staying }, stamps } of plans) {
     // `stamps` has the inodes and ctimes from the time at which the plan chose the files that stay.
-    if (stamps && !await areStillUnchanged(area, selection.staying, stamps, signal)) return false;
+    if (stamps && !await areStillUnchanged(area, source, { staying, stamps }, signal)) return false;
   }
   return true;
 }
