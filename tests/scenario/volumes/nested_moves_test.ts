@@ -92,7 +92,7 @@ for (const project of ["/srv/lib", "/srv"]) {
   Deno.test(`a move empties a folder only if it is not the project's (${project})`, async () => {
     const cluster = await new Cluster().up(ARR);
     deployFrom(cluster, "s", project, "n1");
-    const { Moves: [started], Warnings } = startMove(cluster);
+    const { Moves: [started], Lines, Warnings } = startMove(cluster);
     await finish(cluster, started!);
     const asked: string[] = [];
     const ask = (_: string, path: string) => {
@@ -103,7 +103,8 @@ for (const project of ["/srv/lib", "/srv"]) {
     const work = new VolumeWork({ store: cluster.store, clock, ask } as never);
     await new MovedData(work).askSources(new AbortController().signal);
     assert.deepEqual(asked, project === "/srv" ? ["data-leave"] : []);
-    assert.equal(/edits on n1 no longer reach/.test(Warnings.join()), project !== "/srv");
+    assert.equal(/edits on n1 no longer reach/.test(Lines.join()), project !== "/srv");
+    assert.deepEqual(Warnings, [], "a warning would make the command ask for consent");
   });
 }
 

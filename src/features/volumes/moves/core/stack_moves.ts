@@ -77,14 +77,15 @@ export function tryStackMove(
   if (lines.length > 0) {
     lines.push(...unbound.map((name) => `service ${name}: has no data to follow`));
   }
-  const ofProjects = nodeMoves.flatMap(({ names, from }) => projectWarning(tx, names, from) ?? []);
+  // A warning of the plan names a part that cannot move, and needs consent. A project does move.
+  lines.push(...nodeMoves.flatMap(({ names, from }) => projectWarning(tx, names, from) ?? []));
   const homeFollowers = withoutData.Project?.Followers ?? [];
   lines.push(...adviceLines(tx, request, [...dataFollowers, ...homeFollowers].sort()));
   return {
     ...withoutData,
     Moves,
     Lines: lines,
-    Warnings: [...started.warnings, ...ofProjects, ...withoutData.Warnings],
+    Warnings: [...started.warnings, ...withoutData.Warnings],
     Problems: [...new Set([...obstacles, ...started.problems])],
   };
 }
