@@ -277,7 +277,7 @@ Deno.test("the help begins with a screen for an app's owner, and names every com
   const first = Object.keys(FIRST_COMMANDS);
   assert.deepEqual(
     [...first.filter((path) => !path.includes(" ")), ...Object.values(MORE_COMMANDS).flat()].sort(),
-    Object.keys(COMMANDS).filter((name) => !COMMANDS[name]!.hidden).sort(),
+    Object.keys(COMMANDS).sort(),
     "list each command once in cli/top_help.ts",
   );
   for (const path of first) await assertExists(path);

@@ -62,7 +62,7 @@ Deno.test("selected tests that can share a lab are one job, in the order that th
 
 Deno.test("the tests of the volumes' adapters run with their area, and not with ok", () => {
   const files = filesOf("volumes/adapters");
-  assert(files.some((file) => file.endsWith("/rsync_test.ts")));
+  assert(files.some((file) => file.endsWith("/keep_rules_test.ts")));
   assert(names("rest", "volumes").includes("volumes/adapters"));
   assert.deepEqual(filesOf().filter((file) => files.includes(file)), []);
 });

@@ -123,7 +123,7 @@ const RELEASE_TESTS: readonly string[] = [
   "packages/encrypted_upgrade",
   // CI upgrades two managers and a worker in packages/upgrade, and has the gate in tests/scenario.
   "packages/three_managers",
-  // CI finishes the journals and the half-done restores of 0.3.0 in request_sources_test.ts.
+  // CI finishes the journals and the half-done restores of 0.3.0 in old_files.adapters_test.ts.
   "packages/unfinished_jobs",
   // CI has these rules in git_volumes_test.ts, volume_owners_test.ts and shared_replicas_test.ts.
   "repos/kept_volumes",

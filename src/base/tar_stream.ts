@@ -3,6 +3,7 @@
  * memory. Only files, folders and symbolic links are known. Paths and link targets have one
  * character for each byte, because file names need not be UTF-8.
  */
+// @ts-types="./exodus_bytes.d.ts"
 import { isomorphicDecode, isomorphicEncode } from "@exodus/bytes/encoding-lite.js";
 import { concatBytes } from "./concat_bytes.ts";
 import { FleetError } from "./errors.ts";

@@ -1,3 +1,4 @@
+// @ts-types="./exodus_bytes.d.ts"
 import { getBOMEncoding } from "@exodus/bytes/encoding-lite.js";
 import { FleetError } from "./errors.ts";
 

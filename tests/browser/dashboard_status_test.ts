@@ -30,7 +30,7 @@ function prepareStandby(world: PageWorld): void {
   });
 }
 
-function describeNodes(world: PageWorld, Volumes: { Level: number; Problem?: string }): void {
+function describeNodes(world: PageWorld, Volumes: { Problem?: string }): void {
   world.write((tx) => {
     for (const node of [...tx.all("node")]) {
       const Description = { ...node.Description, Volumes, Levels: OWN_LEVELS };

@@ -20,5 +20,8 @@ Deno.test("a node joins one of fleet's containers only if the scheduler has chos
 });
 
 Deno.test("a node refuses the host's namespaces if no manager has checked them", () => {
-  assert.throws(() => grantedSettings(joining("host")), /pid: host was set while/);
+  assert.throws(
+    () => grantedSettings(joining("host")),
+    /pid: host was stored without a check of rights/,
+  );
 });

@@ -7,7 +7,7 @@ Deno.test("the same options give the same bytes, so that an image has one id on 
     command: ["sh"],
     files: [{
       path: "etc",
-      type: "folder",
+      type: "folder" as const,
       mode: 0o755,
       uid: 0,
       gid: 0,

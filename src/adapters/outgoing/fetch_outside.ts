@@ -83,7 +83,8 @@ async function ask(
     await abortable(connection.secured, signal);
     for (const bytes of [head, body]) await abortable(writeAll(connection, bytes), signal);
     const answer = await readAnswer(connection, signal, "the server");
-    const facts = { status: answer.status, headers: answer.headers };
+    const headers = answer.headers.map(([name, value]): [string, string] => [name, value]);
+    const facts = { status: answer.status, headers };
     if (method === "HEAD" || WITHOUT_BODY.includes(answer.status)) {
       connection.close();
       return new Response(null, facts);

@@ -1,4 +1,5 @@
 /** The head of an HTTP/1 message: its first line and its headers (RFC 9112). */
+// @ts-types="../exodus_bytes.d.ts"
 import { isomorphicDecode } from "@exodus/bytes/encoding-lite.js";
 import type { Duplex } from "../duplex.ts";
 
@@ -8,7 +9,7 @@ export const MAX_HEAD_BYTES = 64 * 1024;
 export interface Head {
   readonly firstLine: string;
   /** In the order in which they were sent, with lower-case names, and one character for each byte. */
-  readonly headers: [name: string, value: string][];
+  readonly headers: readonly (readonly [name: string, value: string])[];
   /** Whether a line was no header. Such a line is left out. */
   readonly isMalformed: boolean;
 }

@@ -22,7 +22,7 @@ function fates(Spec: Task["Spec"], ...others: Partial<Task>[]): string[] {
     CreatedAt: String(i),
   });
   const view = { tasksOfService: () => others.map(task) } as unknown as View;
-  const steps = new SharedSteps(view, { ID: "s", Spec: { TaskTemplate: Spec } } as Service, true);
+  const steps = new SharedSteps(view, { ID: "s", Spec: { TaskTemplate: Spec } } as Service);
   return [2, 3].map((Slot) => task({ Slot }, 9)).map((one) =>
     steps.waitOf(one) ? "waits" : steps.admit(one).SkipsSteps ? "skips" : "runs"
   );

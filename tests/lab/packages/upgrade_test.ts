@@ -165,7 +165,9 @@ async function walk(t: Deno.TestContext, lab: FleetLab, folder: string): Promise
   await t.step("a manager loses its power when its executable has been replaced", async () => {
     const child = beginUpgrade();
     const isReplaced = () => exists(`${folder}/h2/fleet.previous`);
-    await until("h2 is replaced", isReplaced, UPGRADE_MS, 50).finally(() => child[Symbol.asyncDispose]());
+    await until("h2 is replaced", isReplaced, UPGRADE_MS, 50).finally(() =>
+      child[Symbol.asyncDispose]()
+    );
     const cutAt = new Date().toISOString();
     await lab.host("h2").crash();
     await lab.host("h2").boot();

@@ -14,7 +14,6 @@ import { attackDashboard, UI_ARGS } from "../support/dashboard_attacks.ts";
 import { randomFrames } from "../support/malformed_frames.ts";
 import { BINARY, type FleetLab, withFleetLab } from "../support/fleet_lab.ts";
 import { until } from "../../support/until.ts";
-import { OWN_LEVELS } from "@/src/model/upgrade/format.ts";
 
 const SECRET = "a-known-secret-value-90210";
 const OTHER_SECRET = "another-known-secret-60606";
@@ -180,7 +179,7 @@ Deno.test("a running cluster resists outsiders, workers with stolen keys and for
         const caller = await attack.dial(h1, thief);
         const session = caller.open("dispatcher.session", {});
         const messages = session[Symbol.asyncIterator]();
-        await session.send({ type: "hello", description: { Hostname: "h3", Levels: OWN_LEVELS } });
+        await session.send(attack.hello("h3"));
         let text = "";
         while (!text.includes('"type":"assignments"')) {
           const { value, done } = await messages.next();
@@ -217,7 +216,7 @@ Deno.test("a running cluster resists outsiders, workers with stolen keys and for
         using owner = pauseOwner();
         const caller = await attack.dial(h1, thief);
         const session = caller.open("dispatcher.session", {});
-        await session.send({ type: "hello", description: { Hostname: "h3", Levels: OWN_LEVELS } });
+        await session.send(attack.hello("h3"));
         for (const ContainerID of [theirs!.id, byHand]) {
           const status = { State: "running", ContainerStatus: { ContainerID } };
           await session.send({ type: "status", updates: [{ taskId: own!.ID, status }] });
@@ -253,10 +252,7 @@ Deno.test("a running cluster resists outsiders, workers with stolen keys and for
         // forged name with the real name, so a single attempt could miss it.
         await until("the name was heard", async () => {
           const session = caller.open("dispatcher.session", {});
-          await session.send({
-            type: "hello",
-            description: { Hostname: "vault", Levels: OWN_LEVELS },
-          });
+          await session.send(attack.hello("vault"));
           await session[Symbol.asyncIterator]().next();
           return (await named()).ReportedHostname === "vault";
         });

@@ -3,6 +3,7 @@
  */
 import * as net from "node:net";
 import * as tls from "node:tls";
+import { OWN_LEVELS } from "@/src/model/upgrade/format.ts";
 import { createKeyAndCsr } from "@/src/adapters/crypto/certificate_request.ts";
 import { realClock } from "@/src/adapters/host/real_clock.ts";
 import type { LabHost } from "@/src/adapters/lab_hosts/host.ts";
@@ -178,3 +179,8 @@ export async function refusal(
     throw error;
   }
 }
+
+/** The first message of a session, as a node of this version sends it. */
+export const hello = (Hostname: string) => (
+  { type: "hello", description: { Hostname, Levels: OWN_LEVELS } }
+);

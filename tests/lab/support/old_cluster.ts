@@ -103,7 +103,7 @@ export async function contents(
   extras: readonly Extra[],
   binary: string = BINARY,
 ): Promise<Record<string, unknown>> {
-  const run = (args: readonly string[]): Promise<Output> =>
+  const ask = (args: readonly string[]): Promise<Output> =>
     capture([binary, ...args], { env: lab.host("h1").env(), timeoutMs: 300_000 });
   const found: Record<string, unknown> = {};
   for (const path of ["/nodes", "/services", "/secrets"]) {
@@ -132,12 +132,12 @@ export async function contents(
     ...(SCRIPTS[release].includes(THIRD) ? ["notify ls -q", "stack history wiki 1"] : []),
   ];
   await Promise.all(lines.map(async (line) => {
-    const { code, stdout, stderr } = await run(line.split(" "));
+    const { code, stdout, stderr } = await ask(line.split(" "));
     assert.ok(code === 0 && stdout.trim(), `${line}: ${stderr}`);
     found[line] = stdout;
   }));
   if (SCRIPTS[release].includes(SECOND)) {
-    found["volumes"] = volumeNames(await run(["volume", "ls", "--format", "{{.Name}} {{.Note}}"]));
+    found["volumes"] = volumeNames(await ask(["volume", "ls", "--format", "{{.Name}} {{.Note}}"]));
   }
   found["policy"] =
     (await lab.get<{ MovesPerMinute: number }>("h1", "/fleet/policy")).MovesPerMinute;

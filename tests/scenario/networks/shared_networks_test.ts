@@ -265,7 +265,7 @@ Deno.test("a safe update closes the network on nodes that can, and names the oth
   const cluster = await news();
   const entrances = () =>
     openEntrances(cluster.store, "news", [cluster.store.byName("service", "news_web")!.Spec]);
-  assert.match(entrances().join(), /the network proxy, because n1 has an older fleet/);
+  assert.match(entrances().join(), /the network proxy, because n1 has no nftables for bridges/);
   cluster.reportNetworks("n1", { ClosesApps: true, EngineLans: ["proxy"] });
   assert.deepEqual(entrances(), ["the network proxy, which is a LAN"]);
   cluster.reportNetworks("n1", { ClosesApps: true });

@@ -102,7 +102,7 @@ Deno.test("users: a change of the account or the password ends its sessions", ()
   equal(user().Sessions.length, 1);
   endUserSessions(context, { id });
   equal(user().Sessions.length, 0);
-  updateUser(context, { id, spec: { ...VIEWER, Disabled: true } });
+  updateUser(context, { id, change: { Disabled: true } });
   throws(open, /is disabled/);
 });
 

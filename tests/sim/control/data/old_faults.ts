@@ -100,7 +100,7 @@ export const OLD_FAULTS: Readonly<Record<string, OldFault>> = {
   },
   "a stack that is down forgets its data": {
     file: "src/core/data/location/uses.ts",
-    replace: ['!managerBelow(view, "volumes", 3)', "false"],
+    replace: ["followsCompose(service?.Spec.Labels) && { Lasting", "false && { Lasting"],
     options: { ...PLAIN, services: 0, length: 12, steps: ["up", "down", "unmounted folder"] },
     failure: /^rule 2: site_.* starts without/,
   },
