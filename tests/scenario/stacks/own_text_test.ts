@@ -199,12 +199,29 @@ const PRIVATE: Readonly<Record<string, Files>> = {
   },
 };
 
+/** The stored version without what only a restore reads, and all that its deployer can ask of it. */
+async function shownVersion(world: World): Promise<string> {
+  const stored = JSON.stringify(world.versions(), (key, value) => key === "OnDisk" ? 0 : value);
+  const paths = ["", "/1", "/1/project", "/1/record"];
+  const answers = paths.map((path) =>
+    world.ask("GET", `/fleet/stacks/shop/versions${path}`, undefined, "dora")
+  );
+  return stored + JSON.stringify(await Promise.all(answers));
+}
+
+Deno.test("the cluster does not store a value that the shell gives only to a build", async () => {
+  await using world = new World();
+  world.write({ "compose.yaml": build('{T: "${TOKEN:?}"}'), ...ENV });
+  await world.fleet("up --no-build", { variables: { TOKEN: "swordfish" } });
+  assert.doesNotMatch(JSON.stringify(world.versions()), /swordfish/);
+});
+
 for (const [name, files] of Object.entries(PRIVATE)) {
-  Deno.test(`no version has a value that is used only by ${name}`, async () => {
+  Deno.test(`no version shows a value that is used only by ${name}`, async () => {
     await using world = new World();
     world.write({ ...files, ".env": "PASSWORD=hunter2\nTOKEN=swordfish\n" });
     await world.fleet("up --no-build");
-    assert.doesNotMatch(JSON.stringify(world.versions()), /swordfish/);
+    assert.doesNotMatch(await shownVersion(world), /swordfish/);
     const before = world.services();
     await world.deploy(await world.editor());
     assert.deepEqual(world.services(), before);
@@ -243,13 +260,13 @@ const UNSHOWN: Readonly<Record<string, Readonly<Record<string, string>>>> = {
 };
 
 for (const [name, files] of Object.entries(UNSHOWN)) {
-  Deno.test(`a version has no value from ${name}`, async () => {
+  Deno.test(`a version shows no value from ${name}`, async () => {
     await using world = new World();
     world.write({ ...files, ".env": "MODE=plain\nTOKEN=tulip\n" });
     await world.fleet("up");
     const request = await world.editor();
     assert.ok(request.File.startsWith(files["compose.yaml"]!), request.File);
-    assert.doesNotMatch(JSON.stringify([...world.store.all("version")]), /tulip/);
+    assert.doesNotMatch(await shownVersion(world), /tulip/);
     assert.deepEqual((await world.deploy(request)).Plan.Changes, []);
   });
 }

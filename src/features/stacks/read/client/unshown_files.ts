@@ -16,14 +16,22 @@ export function unshownFiles(
   isMerged: boolean,
   isOfShell: (name: string) => boolean,
 ): Unshown | undefined {
-  const unshown = isMerged ? behindMergedText(project) : ofInactiveProfiles(project, isOfShell);
+  const unshown = (isMerged ? behindMergedText : ofInactiveProfiles)(project, isOfShell);
   const bytes = new TextEncoder().encode(JSON.stringify(unshown)).length;
   return bytes <= MAX_PROJECT_KIB * 1024 ? unshown : undefined;
 }
 
-function behindMergedText({ read, absolute }: ParsedProject): Unshown {
+function behindMergedText(
+  { read, file, absolute }: ParsedProject,
+  isOfShell: (name: string) => boolean,
+): Unshown {
   const { texts: [first, ...overrides], folder, profiles } = read;
   const { variables, files } = read.usage.all();
+  const shown = read.usage.shown(file, read.inactive ?? []).variables;
+  // Such as the token that a CI job gives to a build.
+  for (const name of variables.keys()) {
+    if (isOfShell(name) && !shown.has(name)) variables.delete(name);
+  }
   if (profiles.length > 0) variables.set("COMPOSE_PROFILES", [...new Set(profiles)].join(","));
   for (const { name, text } of overrides) files.set(absolute(name), text);
   return {
