@@ -212,6 +212,18 @@ Deno.test("a rollback brings back neither a replaced login nor a removal", async
   }
 });
 
+Deno.test("a plan says that a login stays without its label, and only then", async () => {
+  const STAYS = "    Labels.fleet.domain.logins: the label goes, but the login stays\n";
+  await using world = await running(fileWith(loginKey(ANN)));
+  await up(world, fileWith(loginKey(BOB)));
+  assert.doesNotMatch(await up(world, fileWith(loginKey("")), "up --dry-run"), /login stays/);
+  for (const line of ["up --dry-run", "up --dry-run --show-values", "stack rollback -y shop"]) {
+    const text = await up(world, FILE, line);
+    assert.ok(text.includes(STAYS), text);
+  }
+  assert.deepEqual(loginsOf(world), [BOB]);
+});
+
 Deno.test("a file removes its own guard also after deployments that left the service out", async () => {
   const database = '  db: {image: "app:1"}\n';
   const site = (labels: Record<string, string>, more = ""): string =>

@@ -2,6 +2,8 @@
 
 import type { ContainerSpec } from "../../../model/containers/container_spec.ts";
 import { outgrowsPlain } from "../../../model/containers/plain.ts";
+import { DOMAIN_LABEL, LOGINS_LABEL } from "../../../model/domains/service_domains.ts";
+import { ownLabel } from "../../../model/labels/own_labels.ts";
 import { partOf } from "../../../model/project_files/packed_files.ts";
 import { isCronjob } from "../../../model/services/schedule_labels.ts";
 import type { ServiceSpec } from "../../../model/services/service_spec.ts";
@@ -19,11 +21,22 @@ export function serviceChanges(
   // mesh, so it is replaced if the new spec needs the mesh.
   const movesToMesh = current.form === "plain" && outgrowsPlain(spec);
   return [
-    ...specDifferences(before, after),
+    ...specDifferences(before, after).map((change) => withKeptLogin(change, before, after)),
     ...rotatedFiles(spec, observed),
     ...(movesToMesh ? [TO_THE_MESH] : []),
     ...packedChanges(current.Spec, spec),
   ];
+}
+
+/** A login belongs to its domain, so a spec without the label removes none. */
+function withKeptLogin(change: FieldChange, before: ServiceSpec, after: ServiceSpec): FieldChange {
+  const { field, replaces } = change;
+  if (!field.startsWith("Labels.") || !field.endsWith(LOGINS_LABEL)) return change;
+  const hadLogin = Boolean(ownLabel(before.Labels, LOGINS_LABEL)?.trim());
+  const isSilent = ownLabel(after.Labels, DOMAIN_LABEL) !== undefined &&
+    ownLabel(after.Labels, LOGINS_LABEL) === undefined;
+  if (!hadLogin || !isSilent) return change;
+  return { field, before: "", after: "the label goes, but the login stays", replaces };
 }
 
 const TO_THE_MESH: FieldChange = {
