@@ -546,3 +546,30 @@ Deno.test("docker stack deploy takes a file with a protected and an open service
   await deployAsDocker(world, "shop_web", { "fleet.domain": "open.example.com:80" });
   assert.equal(loginsOf(world), undefined);
 });
+
+Deno.test("after stack rm, docker stack deploy takes the same sites of an own Traefik in any order", async () => {
+  const open = { "traefik.http.routers.blog.rule": "Host(`blog.example.com`)" };
+  const guarded = {
+    ...unguarded(GUARDED.Traefik("ann")),
+    "traefik.http.routers.web.middlewares": "ann",
+    "traefik.http.middlewares.ann.basicauth.users": ANN,
+  };
+  for (const isByHand of [false, true]) {
+    await using world = new World();
+    // Until Traefik is there, fleet's proxy serves its labels.
+    if (!isByHand) await deployAsDocker(world, "shop_web", guarded);
+    await deployAsDocker(world, "shop_traefik", {}, "traefik:3");
+    if (isByHand) {
+      await deployAsDocker(world, "shop_web", unguarded(guarded));
+      await editAsDocker(world, guarded);
+    }
+    await deployAsDocker(world, "shop_blog", open, "blog:1");
+    await world.fleet("stack rm --yes shop");
+    await deployAsDocker(world, "shop_blog", open, "blog:1");
+    await deployAsDocker(world, "shop_web", isByHand ? unguarded(guarded) : guarded);
+    assert.deepEqual([routingIn(world, "shop_blog"), routingIn(world, "shop_web")], [
+      open,
+      guarded,
+    ]);
+  }
+});

@@ -8,10 +8,12 @@ import { STACK_LABEL } from "@/src/core/stack/naming.ts";
 import type { Person } from "@/src/model/access/person.ts";
 import type { FileSpec } from "@/src/model/domains/file_spec.ts";
 import { isRestricted } from "@/src/model/domains/protection.ts";
+import { rowsOfHolder } from "@/src/model/domains/protection_rows.ts";
 import { LOGINS_LABEL } from "@/src/model/domains/service_domains.ts";
 import { repositoryOf } from "@/src/model/images/registry_login.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
+import { declaredBeforeRemoval } from "../model/carryover.ts";
 import { hasGuards, replacedCaddyLogins } from "../model/kept_guards.ts";
 import { containerLabels, domainsOf, hasRoutes, routingLabels } from "../model/routing.ts";
 import { withStackGuards } from "../model/stack_guards.ts";
@@ -48,7 +50,8 @@ function removableGuards(
 
 function refuseOpenSuccessor(view: View, stack: string, spec: ServiceSpec): void {
   const services = { inFile: [spec], deployed: [spec] };
-  const sentence = openedDomains(view, stack, services, (name) => mayReplace(view, spec, name));
+  const mayEnd = (name: string): boolean => mayReplace(view, stack, spec, name);
+  const sentence = openedDomains(view, stack, services, mayEnd);
   if (sentence === undefined) return;
   throw new FleetError(
     "conflict",
@@ -57,14 +60,17 @@ function refuseOpenSuccessor(view: View, stack: string, spec: ServiceSpec): void
 }
 
 /** Whether the new `spec` can be the protected service `name` under another name. */
-function mayReplace(view: View, spec: ServiceSpec, name: string): boolean {
+function mayReplace(view: View, stack: string, spec: ServiceSpec, name: string): boolean {
   const old = view.byName("service", name);
-  // After `docker stack rm`, only fleet's own proxy knows which open names an app had before.
-  if (!old) return domainsOf(spec).length > 0;
   // A file that protects one of its services can mean another to be open.
-  const inFile = { Labels: old.FileLabels ?? {} };
-  if (hasGuards(inFile) || domainsOf(inFile).some(isRestricted)) return false;
-  return programOf(old.Spec) === programOf(spec);
+  const inFiles = old
+    ? [{ Labels: old.FileLabels ?? {} }]
+    : declaredBeforeRemoval(view, name, undefined);
+  if (inFiles.some((file) => hasGuards(file) || domainsOf(file).some(isRestricted))) return false;
+  if (old) return programOf(old.Spec) === programOf(spec);
+  // After `docker stack rm`, only fleet's own proxy knows which open names an app had before.
+  const wasServed = rowsOfHolder(view, { Stack: stack, Service: name }).length > 0;
+  return wasServed && domainsOf(spec).length > 0;
 }
 
 function programOf({ TaskTemplate }: ServiceSpec): string {
