@@ -19,7 +19,7 @@ function affectedStacks({ table, object, previous }: Applied, view: View): strin
 
 export const ownMoveReconciler = (random: Random): Reconciler => ({
   name: "drains and returns of apps",
-  // The cluster's object changes when the last manager is upgraded.
+  // The cluster's policy decides which data an app has.
   tables: ["stack", "node", "cluster"],
   allKeys: stacksThatMayMove,
   keysOf: affectedStacks,

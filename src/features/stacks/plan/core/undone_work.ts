@@ -7,7 +7,7 @@ import { liftedRestrictions } from "./lifted_restrictions.ts";
 import type { CheckContext } from "./check_context.ts";
 import { appliedPlan } from "./complete_plan.ts";
 
-/** One sentence for each newer deployment, `secret update` and `config update`. */
+/** One sentence for each newer deployment, `secret update`, `config update` and lifted restriction. */
 export function undoneWork(context: CheckContext, plan: StackPlan): string[] {
   const { view, draft, input } = context;
   return [

@@ -25,7 +25,7 @@ export function maybeFallBackToCopies(tx: Transaction, deployment: Deployment): 
   const services = deployment.Services.flatMap(({ ID }) => tx.get("service", ID) ?? []);
   // A newer job, such as another update, has locked a service and decides what happens to it.
   if (services.some((service) => service.Hold)) return deployment;
-  const withEdits = services.filter((service) => mountsEdits(service));
+  const withEdits = services.filter(mountsEdits);
   if (withEdits.length === 0) return deployment;
   // A deployment notes a `Reason` for each service that has failed.
   const hasFailed = (service: Service): boolean =>
