@@ -50,7 +50,8 @@ async function unusedExports(files: readonly string[]): Promise<string[]> {
   }
   const unused: string[] = [];
   for (const [file, text] of texts) {
-    if (file.endsWith("_test.ts")) continue;
+    // A `.d.ts` file describes a package, whose users import the package.
+    if (file.endsWith("_test.ts") || file.endsWith(".d.ts")) continue;
     const words = wordsOf(text);
     for (const [, kind = "", name = ""] of text.matchAll(EXPORT)) {
       if (usedByProduct.get(file)?.has(name)) continue;
