@@ -60,7 +60,7 @@ export const verb = defineVerb({
     };
     const body: EjectRequest = { Deploy, ...composeSide(input) };
     const [plan, containers, takeover, compose] = await Promise.all([
-      client.post<EjectPlan>(`${stackPath(stack)}/eject/plan`, { body }),
+      client.post<EjectPlan>(`${stackPath(stack)}/eject-plan`, { body }),
       oldContainers(client, stack),
       readTakeover(client, stack),
       findComposeProgram(context, flags),

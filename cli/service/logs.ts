@@ -98,11 +98,6 @@ export async function printLog(
     return await printFrames(context, readLogBatches(body), flags, names);
   } catch (error) {
     if (controller.signal.aborted) return EXIT.ok;
-    // The service or task is known to exist, so a 404 means that the agent does not support this
-    // endpoint.
-    if (error instanceof ApiError && error.status === 404) {
-      throw new FleetError("unimplemented", `the agent at ${client.host} serves no service logs`);
-    }
     throw error;
   } finally {
     stop();

@@ -108,24 +108,26 @@ async function upgradeAll(context: VerbContext, flags: Flags, query: UpgradeArgs
   const width = Math.max(...nodes.map((node) => hostname(node).length));
   const todo: ApiNode[] = [];
   const away: string[] = [];
+  const tooOld: string[] = [];
   for (const node of nodes) {
     const role = node.ManagerStatus?.Leader ? "leader" : node.ManagerStatus ? "manager" : "worker";
-    const about = node.Status.State === "ready"
+    const { about, error } = node.Status.State === "ready"
       ? await answers(env, askNode(client, node.ID))
-      : undefined;
+      : NOT_ASKED;
     if (!about) away.push(hostname(node));
     else if (about.Version !== target || about.Trial) todo.push(node);
-    const state = !about
-      ? node.Status.State === "ready" ? "does not answer" : node.Status.State
-      : about.Version !== target
-      ? `${about.Version} -> ${target || "the file"}`
-      : `${about.Version}, ${about.Trial ? "on trial" : "up to date"}`;
+    if (error instanceof ApiError && error.status === 501) tooOld.push(hostname(node));
+    const silence = error ? `does not answer: ${error.message}` : node.Status.State;
+    const state = about ? versionText(about, target) : silence;
     print(`${hostname(node).padEnd(width)}  ${role.padEnd(7)}  ${state}`);
   }
   const unknown = away.join(", ");
+  const wayOut = tooOld.length > 0
+    ? `install fleet again on ${tooOld.join(", ")} (install.sh)`
+    : WHEN_BACK;
   if (todo.length === 0 && away.length > 0) {
     throw new NotConvergedError(
-      `nothing to do, but the version of ${unknown} is unknown: ${WHEN_BACK}`,
+      `nothing to do, but the version of ${unknown} is unknown: ${wayOut}`,
     );
   }
   if (todo.length === 0) return print("\nEvery node is up to date.");
@@ -169,10 +171,15 @@ async function upgradeAll(context: VerbContext, flags: Flags, query: UpgradeArgs
   }
   if (away.length > 0) {
     throw new NotConvergedError(
-      `done, except ${unknown}, whose version is unknown: ${WHEN_BACK}`,
+      `done, except ${unknown}, whose version is unknown: ${wayOut}`,
     );
   }
   print("\nAll done.");
+}
+
+function versionText({ Version, Trial }: About, target: string): string {
+  if (Version !== target) return `${Version} -> ${target || "the file"}`;
+  return `${Version}, ${Trial ? "on trial" : "up to date"}`;
 }
 
 /**
@@ -181,14 +188,24 @@ async function upgradeAll(context: VerbContext, flags: Flags, query: UpgradeArgs
  */
 const ANSWER_MS = 30_000;
 
-/**
- * Fetches the node's version information. Returns undefined if the node does not respond in time.
- */
-function answers(env: CliEnvironment, ask: Ask): Promise<About | undefined> {
+/** A node's version, or the error of the last attempt to learn it. */
+interface Answer {
+  readonly about?: About;
+  readonly error?: Error;
+}
+
+const NOT_ASKED: Answer = {};
+
+/** Asks for the node's version until it answers, or {@link ANSWER_MS} have passed. */
+function answers(env: CliEnvironment, ask: Ask): Promise<Answer> {
   const deadline = env.now() + ANSWER_MS;
-  return poll(env, { everyMs: POLL_MS }, async () => {
-    const about = await ask.about().catch(noAnswer);
-    return about || env.now() > deadline ? about : AGAIN;
+  return poll<Answer>(env, { everyMs: POLL_MS }, async () => {
+    try {
+      return { about: await ask.about() };
+    } catch (error) {
+      if (!isExpected(error)) throw error;
+      return env.now() > deadline ? { error } : AGAIN;
+    }
   });
 }
 
@@ -208,7 +225,7 @@ async function begin(env: CliEnvironment, ask: Ask, query: UpgradeArgs, target: 
     if (busy) return { from: target, to: target };
     // The agent may have restarted before it could respond. Check its version to see whether it
     // upgraded.
-    const to = (await answers(env, ask))?.Version;
+    const to = (await answers(env, ask)).about?.Version;
     // When upgrading from a file, the target version is unknown, so accept any version change.
     const isNew = target === "" ? before !== undefined && to !== before.Version : to === target;
     if (to === undefined || !isNew) throw error;
@@ -217,11 +234,14 @@ async function begin(env: CliEnvironment, ask: Ask, query: UpgradeArgs, target: 
 }
 
 /**
- * Ignores API and connection errors, which are expected while the node is restarting or while the
- * leader, which forwards the request, is restarting.
+ * API and connection errors are expected while the node is restarting, or the leader that forwards
+ * the request.
  */
+const isExpected = (error: unknown): error is ApiError | ConnectError =>
+  error instanceof ApiError || error instanceof ConnectError;
+
 function noAnswer(error: unknown): undefined {
-  if (error instanceof ApiError || error instanceof ConnectError) return undefined;
+  if (isExpected(error)) return undefined;
   throw error;
 }
 

@@ -89,9 +89,20 @@ Deno.test("the upgrade waits for a restarting node and skips a silent one", asyn
   };
   const { code, out, err } = await cluster.run();
   assert.equal(code, 3, out);
-  assert.match(out, /h2 +worker +1\.0\.0 -> 1\.1\.0\nh3 +worker +does not answer\n/);
+  assert.match(out, /h2 +worker +1\.0\.0 -> 1\.1\.0\nh3 +worker +does not answer: no session\n/);
   assert.match(out, /Unreachable, and skipped: h3\.\n/);
   assert.match(err, /^error: done, except h3, whose version is unknown: run this again/);
+  assert.deepEqual(cluster.asked, ["n2", "n1"]);
+});
+
+Deno.test("a node that is too old to be asked is listed with the way out", async () => {
+  await using cluster = new Upgradable();
+  cluster.before = ({ path }) =>
+    path === "/fleet/nodes/n3/about" ? refusal(501, "replace its executable") : undefined;
+  const { code, out, err } = await cluster.run();
+  assert.equal(code, 3, out);
+  assert.match(out, /h3 +worker +does not answer: replace its executable\n/);
+  assert.match(err, /^error: done, except h3, .*: install fleet again on h3 \(install\.sh\)\n$/);
   assert.deepEqual(cluster.asked, ["n2", "n1"]);
 });
 

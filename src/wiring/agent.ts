@@ -48,7 +48,7 @@ export async function runAgent(given: AgentOptions, env: CliEnvironment): Promis
   ensurePrivateDirectory(options.dataDir, options);
   const lock = lockDirectory(options.dataDir);
   holdOwnProgram(options.dataDir);
-  convertOldFiles(options.dataDir, logger);
+  await convertOldFiles(options.dataDir, logger);
 
   const stopped = Promise.withResolvers<number>();
   const parts = await openAgentParts(options, env, logger, stopped.resolve);

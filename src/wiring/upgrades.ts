@@ -6,6 +6,7 @@ import type { FleetNode } from "../roles/node/fleet_node.ts";
 import { installedCommand } from "./installed_command.ts";
 import type { Membership } from "../adapters/upgrade/going_back.ts";
 import { convertLeaseRenewal } from "../adapters/upgrade/old_files/lease_renewal.ts";
+import { convertOpenRcScript } from "../adapters/upgrade/old_files/openrc_script.ts";
 import { bootId, uptimeMs } from "../adapters/host/uptime.ts";
 import { messageOf } from "../base/errors.ts";
 import { FORMAT, neededFormat } from "../model/upgrade/format.ts";
@@ -47,12 +48,16 @@ export async function membershipOf(node: FleetNode): Promise<Membership | undefi
 }
 
 /** Converts the files that an earlier release has left. A failure keeps no agent from starting. */
-export function convertOldFiles(dataDir: string, logger: Logger): void {
+export async function convertOldFiles(dataDir: string, logger: Logger): Promise<void> {
   try {
     convertLeaseRenewal(dataDir, { wallMs: Date.now(), uptimeMs: uptimeMs(), bootId: bootId() });
   } catch (error) {
     logger.log("warn", `the lease's last renewal cannot be converted: ${messageOf(error)}`);
   }
+  if (!Deno.env.has("FLEET_SUPERVISED")) return;
+  await convertOpenRcScript().catch((error: unknown) => {
+    logger.log("warn", `the service's OpenRC script cannot be updated: ${messageOf(error)}`);
+  });
 }
 
 /**

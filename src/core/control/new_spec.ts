@@ -76,8 +76,7 @@ export function storeNewSpec(
   const isRestart = order !== undefined && isSameSpec(forced(service.Spec), spec) ||
     resumed && !isBad;
   const IsRestart = isRestart && (rollsBack || !isBad);
-  // Without the mark, a failed restart would roll back to the kept target.
-  const isUpkeep = isRestart && (IsRestart || !rollsBack) || onlyStopsOrStarts(service.Spec, spec);
+  const isUpkeep = isRestart || onlyStopsOrStarts(service.Spec, spec);
   const keepsTarget = resumed ||
     (isBad || isSame || isUpkeep) && service.PreviousSpec !== undefined;
   tx.update("service", {

@@ -1,9 +1,9 @@
+import { sourceOf } from "../../base/address_range.ts";
+
 /**
  * Each source address has a token bucket. The bucket starts with `CAPACITY` credits, and regains
  * `REFILL_PER_SECOND` credits per second.
  */
-import { sourceOf } from "../../base/address_range.ts";
-
 const CAPACITY = 3_200;
 const REFILL_PER_SECOND = 5;
 /**

@@ -8,6 +8,7 @@ import { labelsOf } from "../data/location/current_data.ts";
 import { placeOfSlot } from "../data/location/places.ts";
 import { dataMounts, isFolder } from "../../model/data/task_data.ts";
 import { isListedAsShared } from "../../model/data/shared_data.ts";
+import { managersKnowVolumes } from "../../model/upgrade/gate.ts";
 
 /**
  * Records which data the tasks of one scheduling pass will use. The records are stored before the
@@ -66,6 +67,7 @@ export class Claims {
 
   #newVolume(ID: string): Volume | undefined {
     if (this.#view.count("volume") + this.#changed.size >= MAX_VOLUMES) return undefined;
+    if (!managersKnowVolumes(this.#view)) return undefined;
     const now = timeText(this.#nowMs);
     return { ID, Version: { Index: 0 }, CreatedAt: now, UpdatedAt: now, Places: [] };
   }

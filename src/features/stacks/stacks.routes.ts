@@ -212,7 +212,7 @@ export const stackRoutes: readonly Route[] = [
       return c.json(await takeDown(parts, stackIn(c), parts.body, c.req.raw.signal));
     },
   }),
-  route("POST /fleet/stacks/:stack/eject/plan", "Plan a stack's way back to Docker Compose", {
+  route("POST /fleet/stacks/:stack/eject-plan", "Plan a stack's way back to Docker Compose", {
     body: [EjectRequest, "project"],
     async serve(c, parts) {
       const { checkedEject } = await import("./takeover/eject.handlers.ts");

@@ -179,7 +179,7 @@ export const Node = obj({
   Role,
   /** Internal: the node's key and address, while the cluster uses WireGuard. */
   Tunnel: opt(TunnelSeat),
-  /** Internal: the node was in the cluster before its traffic was encrypted, and has yet to set up its encryption. */
+  /** Internal: the node has joined a cluster without encryption, and has yet to set it up. */
   MayUseClear: opt(bool),
   /** Internal: an own proxy's traffic between such nodes stays in clear until WireGuard works. */
   KeepsPrivatePaths: opt(bool),

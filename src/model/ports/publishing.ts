@@ -16,6 +16,7 @@ import { isProxied, type Service } from "../services/service.ts";
 import type { PortConfig } from "../services/service_spec.ts";
 import { endpointText } from "../services/significant_spec.ts";
 import type { NetworkAttachment, Publishing, Task } from "../tasks/task.ts";
+import { knowsPublishing } from "../upgrade/known_work.ts";
 import type { View } from "../view.ts";
 import { engineName, isOnMesh } from "./mesh_attachment.ts";
 
@@ -31,7 +32,7 @@ type Published = Pick<Service, "Spec" | "Endpoint">;
  * through which the mesh reaches it.
  */
 export function publishingOn(view: View, task: Task, node: Node): Publishing | undefined {
-  if (!task.Plain) return undefined;
+  if (!task.Plain || !knowsPublishing(node)) return undefined;
   const service = view.get("service", task.ServiceID ?? "");
   const attachments = task.NetworksAttachments ?? [];
   const ownNetworks = attachments.filter((attachment) => !isOnMesh(task, attachment));

@@ -6,7 +6,7 @@ import { FleetError } from "../../base/errors.ts";
 import { managersOf, mayManage } from "../nodes/managers.ts";
 import { type Node, nodeName } from "../nodes/node.ts";
 import { clusterOf, type View } from "../view.ts";
-import { FORMAT, formatOf, isShutOut, storedFormat } from "./format.ts";
+import { FORMAT, formatOf, isShutOut, neededFormat, storedFormat } from "./format.ts";
 
 export const UPGRADE_COMMAND = "fleet upgrade --all";
 
@@ -52,6 +52,16 @@ export function differingManager(view: View): Node | undefined {
   const isUp = ({ Status }: Node): boolean => Status.State !== "down";
   const agreed = managers.filter((node) => formatOf(node) === FORMAT && isUp(node));
   return others.find(isUp) ?? (agreed.length > managers.length / 2 ? undefined : others[0]);
+}
+
+/**
+ * Whether the scheduler may begin the table `volume`. A manager of 3cc8c55, which reports neither a
+ * format nor volumes, would crash at it. The nodes' reports fill the table once the gate is open.
+ */
+export function managersKnowVolumes(view: View): boolean {
+  const cluster = clusterOf(view);
+  if (!cluster || neededFormat(cluster) > 0) return true;
+  return managersOf(view).every((node) => formatOf(node) > 0 || node.Description?.Volumes);
 }
 
 /** Why the cluster takes no new work now, or undefined if the gate is open. */

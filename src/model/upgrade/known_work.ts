@@ -1,8 +1,10 @@
 /** The tasks that a node of another version still gets, so that its apps keep running. */
 import { isSameJson } from "../../base/same_json.ts";
+import type { Node } from "../nodes/node.ts";
 import type { Task } from "../tasks/task.ts";
 import { compareStates } from "../tasks/task_state.ts";
 import type { View } from "../view.ts";
+import { hasOtherVersion } from "./gate.ts";
 
 type Spec = Task["Spec"] | undefined;
 
@@ -17,3 +19,10 @@ export function hasRunBefore(view: View, task: Task, nodeId: string): boolean {
     isSameWork(earlier.Spec, task.Spec)
   );
 }
+
+/**
+ * Whether the node obeys a task's `Publishing`. Before 0.5.0, a node reports no `OwnAddrs`, and
+ * makes the container without those ports, so they would be dead after its upgrade.
+ */
+export const knowsPublishing = (node: Node): boolean =>
+  !hasOtherVersion(node) || node.Description?.Overlay?.OwnAddrs !== undefined;

@@ -6,6 +6,7 @@ import type { NodeDescription } from "@/src/model/nodes/node.ts";
 import { canPublish, publishingOn, seesClientsElsewhere } from "@/src/model/ports/publishing.ts";
 import { joinedNetworks } from "@/src/model/ports/mesh_attachment.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
+import { levelsFor } from "@/src/model/upgrade/levels.ts";
 import { StackWorld } from "../../sim/control/stacks/world.ts";
 
 async function up(world: StackWorld, web: object, more: object = {}): Promise<Task> {
@@ -50,6 +51,8 @@ Deno.test("the node's version and addresses decide, and a kept container must fi
   const lacks = on({});
   assert.equal(shown(has), "8080 shop_default");
   assert.equal(shown(lacks), "shop_default ingress");
+  assert.equal(shown(on({ Overlay, Levels: levelsFor(7) })), "8080 shop_default");
+  assert.equal(on({ Overlay: {}, Levels: levelsFor(4) }).Publishing, undefined);
   assert.deepEqual([canPublish(lacks, has), canPublish(has, lacks)], [true, false]);
 });
 

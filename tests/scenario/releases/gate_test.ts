@@ -125,6 +125,17 @@ Deno.test("no entry has a table that an older manager lacks", () => {
   checkTablesKnown(tx, cluster.store);
 });
 
+Deno.test("a task with a volume starts without a record while a manager lacks that table", async () => {
+  for (const [m2, records] of [[0, 0], [FORMAT, 1]] as const) {
+    const cluster = clusterWith({ cluster: 0, m1: FORMAT, m2, w: FORMAT });
+    const Mounts = [{ Type: "volume", Source: "rows", Target: "/data" }] as const;
+    cluster.addService({ Name: "db", TaskTemplate: { ContainerSpec: { Image: "db:1", Mounts } } });
+    await cluster.settleWithAgents();
+    assert.equal(running(cluster, "db").length, 1);
+    assert.equal(cluster.store.count("volume"), records);
+  }
+});
+
 Deno.test("an older node gets no new task, and none that needs data from another node", async () => {
   const cluster = await withOldWorker();
   cluster.addService(onWorker("new"));

@@ -72,7 +72,7 @@ Deno.test("a restore brings back no replaced secret, and an eject refuses to", a
   assert.deepEqual(fileWrites(world.store, "shop", saved), []);
   assert.match(fileWarnings(world.store, saved).join(), /shop_key keeps its present value/);
   await assert.rejects(
-    world.ask("POST", `${STACK}/eject/plan`, {
+    world.ask("POST", `${STACK}/eject-plan`, {
       Deploy: { File: FILE, Folder: LEAKED_FOLDER },
       Mounts: [],
       Replicas: { shop_web: 1, shop_api: 1 },
