@@ -58,6 +58,11 @@ const PROJECTS: Record<string, Files> = {
     "compose.yaml": app('volumes: [".:/app:ro"]', "name: shop"),
     a: "",
   },
+  "its whole folder as its data": {
+    "compose.yaml": app('volumes: [".:/app"]\n    environment: ["A=$A"]', "name: shop"),
+    ".env": "A=1",
+    a: "",
+  },
   "an override": { "compose.yaml": app("user: '4'"), "compose.override.yaml": app("user: '5'") },
   "its variables as env_file": {
     "compose.yaml": app("env_file: .env", "name: shop"),
@@ -146,6 +151,25 @@ Deno.test("a checkout brings the project's own folder up to date, and keeps what
   assert.doesNotMatch(await world.fleet("up"), /would undo/);
   assert.deepEqual(mountedInPlace(world), inPlace);
   assert.doesNotMatch(await world.fleet("stack checkout shop ."), /replaces|removes/);
+});
+
+Deno.test("a project that is its app's data gets its compose file back, unless that data is lost", async () => {
+  const files = { "compose.yaml": app('volumes: [".:/app"]'), rows: "precious" };
+  await using world = await deployed(files);
+  Deno.removeSync(`${world.root}/shop/compose.yaml`);
+  await world.fleet("stack checkout shop .");
+  for (const [name, content] of Object.entries(files)) assert.equal(own(world, name), content);
+
+  Deno.removeSync(`${world.root}/shop/compose.yaml`);
+  const lost = { ID: `${world.root}/shop`, Places: [], Awaited: [{ Node: "h1", Slots: [] }] };
+  world.change((tx) => {
+    if (tx.get("volume", lost.ID)) tx.remove("volume", lost.ID);
+    tx.create("volume", lost);
+  });
+  assert.match(await world.refused("stack checkout shop ."), /lost data.*new folder/);
+  assert(!existsSync(`${world.root}/shop/compose.yaml`));
+  await checkOut(world);
+  assert.equal(text(world, "compose.yaml"), files["compose.yaml"]);
 });
 
 Deno.test("a checkout at the project's old path mounts its files in place again", async () => {

@@ -2,6 +2,7 @@
  * Makes the answer to `fleet stack checkout`: the same files that a restore writes into a project's
  * folder, but with relative paths, so that a client can write them anywhere.
  */
+import { FleetError } from "@/src/base/errors.ts";
 import { REPO_LABEL } from "@/src/model/stacks/repo_names.ts";
 import { stackService } from "@/src/model/stacks/compose_labels.ts";
 import { cleanPath, overlaps, writtenSources } from "@/src/model/data/task_data.ts";
@@ -12,7 +13,7 @@ import type { StackState } from "../../records/model/stack_backup.ts";
 import type { ProjectItem } from "../../records/model/project_folder.ts";
 import { ownFolder } from "./own_folder.ts";
 import { projectItems } from "./project_items.ts";
-import { isWithin, outsideData } from "./project_plan.ts";
+import { isWithin, liesInLostData, namesOfData } from "./project_plan.ts";
 import { isTrusted } from "./project_trust.ts";
 import type { Project } from "../../records/core/stored_project.ts";
 import type { Version } from "@/src/features/stacks/records/model/stack.ts";
@@ -31,6 +32,7 @@ interface CheckoutRequest {
   readonly folder?: string | undefined;
 }
 
+/** @throws FleetError conflict if the files would go into lost data */
 export function planCheckout(view: View, request: CheckoutRequest): Checkout {
   const { stack, state, file } = request;
   const version = state.Version!;
@@ -40,10 +42,11 @@ export function planCheckout(view: View, request: CheckoutRequest): Checkout {
   const folderName = root === Folder.Path ? request.folderName : undefined;
   const project: Project = { stack, state, version, Folder, file, folderName };
   const { items: all, command } = projectItems(project);
-  const items = outsideData(view, state, all);
+  const items = withoutData(view, project, all);
   const inside = items.filter(({ path }) => isWithin(path, root));
   const projectPath = pathBelow(root, Folder.Path);
   const Own = request.folder && ownFolder(view, project, request.folder, projectPath);
+  if (Own) checkNotLost(view, project, cleanPath(`${Own.Root}/${projectPath}`));
   return {
     Mark: markOf(project),
     Time: version.Time,
@@ -61,6 +64,23 @@ export function planCheckout(view: View, request: CheckoutRequest): Checkout {
     Command: command,
     ...(Own && { Own }),
   };
+}
+
+/** Data around the project, as with `.:/app`, does not count, or no compose file would be left. */
+function withoutData(view: View, project: Project, items: readonly ProjectItem[]): ProjectItem[] {
+  const names = namesOfData(view, project.state);
+  const isPartOf = (path: string, name: string): boolean =>
+    isWithin(project.Folder.Path, name) ? path === name : isWithin(path, name);
+  return items.filter(({ path }) => !names.some((name) => isPartOf(path, name)));
+}
+
+/** Files in a lost data folder would make that data seem to have survived. */
+function checkNotLost(view: View, { Folder }: Project, ownFolder: string): void {
+  if (!liesInLostData(view, ownFolder, Folder.Origin?.Node ?? "")) return;
+  throw new FleetError(
+    "conflict",
+    `${ownFolder} is a part of lost data: restore that data first, or choose a new folder`,
+  );
 }
 
 /** A merged text works on any machine, and the files behind it may need others outside the folder. */

@@ -103,13 +103,15 @@ export function outsideData(
   state: StackState,
   items: readonly ProjectItem[],
 ): ProjectItem[] {
-  // Data is what services write to, and what a recovery still has to bring back (`Awaited`).
-  const dataNames = [
-    ...state.Services.flatMap(({ TaskTemplate }) => writtenSources(TaskTemplate)),
-    ...[...view.all("volume")].filter(({ Awaited }) => Awaited).map(({ ID }) => ID),
-  ];
+  const dataNames = namesOfData(view, state);
   return items.filter(({ path }) => !dataNames.some((name) => isWithin(path, name)));
 }
+
+/** What services write to, and what a recovery still has to bring back. */
+export const namesOfData = (view: View, state: StackState): string[] => [
+  ...state.Services.flatMap(({ TaskTemplate }) => writtenSources(TaskTemplate)),
+  ...[...view.all("volume")].filter(({ Awaited }) => Awaited).map(({ ID }) => ID),
+];
 
 /**
  * The kinds of missing files that a folder gets although it still has its compose file. A file can
@@ -124,7 +126,7 @@ function rolesToComplete({ Folder }: Project, isRecovery: boolean): ProjectItem[
 }
 
 /** Whether the folder lies in data that is missing on the node, or that a recovery still awaits. */
-function liesInLostData(view: View, folder: string, nodeId: string): boolean {
+export function liesInLostData(view: View, folder: string, nodeId: string): boolean {
   // A record's `ID` is the data's path. `GoneAt` is set on each node that has lost the data.
   return [...view.all("volume")].some(({ ID, Awaited, Places }) =>
     isWithin(folder, ID) &&
