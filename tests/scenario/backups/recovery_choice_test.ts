@@ -127,6 +127,40 @@ Deno.test("a recovery brings back the version that wrote the data", async () => 
   assert.deepEqual([Stacks, Running, Lost, Waiting], [[], [], [], []]);
 });
 
+Deno.test("the preview does not miss the backup of data whose earlier user is gone", async () => {
+  using world = await updatedShop();
+  const addUser = (Slot: string) =>
+    world.write((tx) => {
+      const volume = tx.get("volume", "shop_db")!;
+      const Users = [{ Slot, At: "2020-01-01T00:00:00Z", Stack: "shop" }];
+      const Places = [volume.Places[0]!, { NodeID: "removed", Filled: true, Users }];
+      tx.update("volume", { ...volume, Places });
+    });
+  const preview = () => previewRecovery(world.store, world.snapshots);
+  addUser("shop_renamed.1");
+  assert.deepEqual([preview().Apps[0]!.Unsaved, preview().Emptied], [[], []]);
+  const [replica] = world.snapshots.find(({ Volume }) => Volume === "shop_db")!.Slots!;
+  addUser(replica!.replace(/1$/, "2"));
+  assert.deepEqual(preview().Apps[0]!.Unsaved, ["shop_db"]);
+});
+
+Deno.test("the restore of a renamed app names the backups of its old name", async () => {
+  using world = await updatedShop();
+  world.backups.length = 0;
+  world.write((tx) => {
+    for (const volume of [...tx.all("volume")]) {
+      const { LastBackup } = volume;
+      if (LastBackup) {
+        tx.update("volume", { ...volume, LastBackup: { ...LastBackup, Stack: "old" } });
+      }
+    }
+  });
+  await assert.rejects(
+    world.ask(`${SHOP}/restore`, { DryRun: true }),
+    /no backup of the stack shop, but the backups of old have its data: .* fleet volume restore .*shop_db/,
+  );
+});
+
 Deno.test("a stack that cannot go back gets only older data, and never newer data", async () => {
   using world = await updatedShop();
   world.loseAll();

@@ -35,7 +35,7 @@ export function lostData(
 }
 
 /** One node's data as the saved state knows it, and what a recovery can do about it. */
-interface SavedData {
+export interface SavedData {
   readonly entry: AwaitedData;
   readonly snapshot: Snapshot | undefined;
   /** Whether tasks must not start without it. */

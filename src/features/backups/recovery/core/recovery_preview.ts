@@ -8,8 +8,11 @@ import { laterPaths } from "../../restore/core/moved_project.ts";
 import { snapshotsForAll } from "../../restore/core/restore_plan.ts";
 import type { AppPreview, RecoveryPreview } from "../recovery.model.ts";
 import { backupNotes } from "./recovery_notes.ts";
-import { savedData } from "./lost_data.ts";
+import { lostProjectFiles } from "./lost_project_files.ts";
+import { type SavedData, savedData } from "./lost_data.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
+import { kinship } from "@/src/model/data/volume_backup.ts";
+import { isWanted } from "@/src/features/volumes/inventory/core/data_owners.ts";
 import { serviceOfSlot } from "@/src/core/data/location/task_data.ts";
 import { withPresentPaths } from "../../restore/core/moved_snapshots.ts";
 
@@ -25,8 +28,8 @@ interface AppData {
 export function previewRecovery(view: View, listed: readonly Snapshot[]): RecoveryPreview {
   const snapshots = withPresentPaths(view, listed);
   const byName = Map.groupBy(snapshotsForAll(view, snapshots), ({ Volume }) => Volume);
-  const data = [...view.all("volume")].flatMap((volume) =>
-    savedData(view, volume, byName.get(volume.ID) ?? []).flatMap(({ entry, snapshot, waits }) =>
+  const ofVolumes = [...view.all("volume")].flatMap((volume) =>
+    currentData(view, volume, byName.get(volume.ID) ?? []).flatMap(({ entry, snapshot, waits }) =>
       appsOf(volume, entry.Slots).map((app): AppData => ({
         app,
         name: volume.ID,
@@ -35,6 +38,11 @@ export function previewRecovery(view: View, listed: readonly Snapshot[]): Recove
       }))
     )
   ).filter(({ app, name }) => laterPaths(view, app, name).length === 0);
+  const ofProjects = [...lostProjectFiles(view, snapshots).keys()].flatMap((name) => {
+    const [snapshot] = byName.get(name) ?? [];
+    return snapshot?.Stack ? { app: snapshot.Stack, name, snapshot, startsEmpty: false } : [];
+  });
+  const data: AppData[] = [...ofVolumes, ...ofProjects];
   const running = [...view.all("service")].map((service) => stackOf(service) || service.Spec.Name!);
   const apps = new Set([
     ...running,
@@ -52,6 +60,24 @@ export function previewRecovery(view: View, listed: readonly Snapshot[]): Recove
       ),
     ],
   };
+}
+
+/**
+ * A node can stay on record for a service that was renamed or removed, while the app has gone on
+ * with the data on another node. The app lacks nothing then, so that record is left out.
+ */
+function currentData(view: View, volume: Volume, snapshots: readonly Snapshot[]): SavedData[] {
+  const all = savedData(view, volume, snapshots);
+  const saved = all.filter(({ snapshot }) => snapshot);
+  const isSuperseded = ({ entry: { Slots }, snapshot }: SavedData): boolean => {
+    if (snapshot || Slots.some((slot) => isWanted(view, slot, volume.ID))) return false;
+    const apps = appsOf(volume, Slots);
+    return saved.some(({ entry }) =>
+      kinship(entry.Slots, Slots) !== "sibling" &&
+      appsOf(volume, entry.Slots).some((app) => apps.includes(app))
+    );
+  };
+  return all.filter((data) => !isSuperseded(data));
 }
 
 /** The stacks of these slots, and their services outside all stacks. */

@@ -24,6 +24,7 @@ import { askAnyNode } from "../../repository/handlers/read_repository.ts";
 import { roomForRestore } from "./room_in_plans.ts";
 import { examineFiles } from "./staying_files.ts";
 import { rehearseRestore } from "../core/stack_rehearsal.ts";
+import { checkNoOtherBackups } from "../core/other_backups.ts";
 import { clusterOf } from "@/src/model/view.ts";
 import { damagedChoiceText, damagedWarning } from "../../records/model/damage_words.ts";
 import type { StackDataPlan } from "@/src/features/volumes/jobs/stack_data.model.ts";
@@ -53,6 +54,7 @@ export async function planStackRestore(
   { name, backups, wanted, person, recordSeal }: RestoreRequest,
   signal: AbortSignal,
 ): Promise<PlannedRestore<StackRestoreAnswer> & { readonly record: StackRecord }> {
+  if (backups.length === 0) await own.read((view) => checkNoOtherBackups(view, name), signal);
   const backup = chosenBackup(backups, name, wanted);
   const saved = await readRecord(own, backup, recordSeal, signal);
   const request = { name, backup, record: saved, person, nowMs: Date.now() };

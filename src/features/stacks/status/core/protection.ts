@@ -5,13 +5,18 @@ import type { View } from "@/src/model/view.ts";
 import { volumeBackupCheck } from "@/src/features/backups/records/model/volume_backup_check.ts";
 import {
   backupsOfStack,
+  newestBackup,
   wasSavedBeforeMove,
 } from "@/src/features/backups/records/model/stack_backup.ts";
+import {
+  backupCheck,
+  currentCheck,
+} from "@/src/features/backups/records/model/repository_check.ts";
 import type { AppBackup } from "../app_status.model.ts";
 import type { App, AppData } from "./apps.ts";
 
 export function backupOfApp(view: View, app: App): AppBackup {
-  if (app.data.length === 0) return { Kind: "no-data" };
+  if (app.data.length === 0) return backupOfProjectFiles(view, app);
   const wanted = dataToSave(view, app);
   if (wanted.length === 0) return { Kind: "left-out" };
   const times = wanted.flatMap((data) => savedAt(view, app, data) ?? []);
@@ -21,6 +26,18 @@ export function backupOfApp(view: View, app: App): AppBackup {
   const Kind = times.length < wanted.length ? "partial" : "whole";
   const hasFailed = stackBackups(view, app)?.LastBackup?.Problem !== undefined ||
     wanted.some(({ volume }) => failedBackup(volume));
+  return hasFailed ? { Kind, At, HasFailedSince: true } : { Kind, At };
+}
+
+/** An app that writes nothing, such as a static site, can still have backups of its files. */
+function backupOfProjectFiles(view: View, app: App): AppBackup {
+  const newest = app.kind === "stack" ? newestBackup(view, app.name) : undefined;
+  if (!newest) return { Kind: "no-data" };
+  const { At, Backup: ID = "", Missing } = newest;
+  const { Damaged } = backupCheck(currentCheck(view), { ID, Time: At, Stack: app.name });
+  if (Damaged) return { Kind: "damaged", At };
+  const Kind = Missing ? "partial" : "whole";
+  const hasFailed = stackBackups(view, app)?.LastBackup?.Problem !== undefined;
   return hasFailed ? { Kind, At, HasFailedSince: true } : { Kind, At };
 }
 
