@@ -142,7 +142,7 @@ export const PROGRAMS: readonly Program[] = [
     name: "rsync",
     packages: packaged("rsync"),
     users: ["agent"],
-    without: "volumes cannot be moved or copied to other nodes",
+    without: "safe updates can make no checkpoint of an app's data",
     optional: true,
   },
   {

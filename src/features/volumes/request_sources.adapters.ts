@@ -89,6 +89,7 @@ async function replaceParts(
     names,
     mayOverwrite,
     repository,
+    projects: request.projects,
     pathsOfOtherApps: ofOtherApps,
     checkLinks: () => checkLinks(parts, pathOf),
     source: async (signal) => withPresentNames(await openSource(signal), parts),

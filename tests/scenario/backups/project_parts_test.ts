@@ -10,6 +10,11 @@ import { withEditsInUse } from "@/src/features/backups/save/core/edits_in_use.ts
 import { stateOf } from "@/src/features/backups/save/core/stack_state.ts";
 import { withPresentFiles } from "@/src/features/backups/save/leader/present_files.ts";
 import { backupCover } from "@/src/features/backups/schedules/core/covered_data.ts";
+import { previewRecovery } from "@/src/features/backups/recovery/core/recovery_preview.ts";
+import { putStackBackups } from "@/src/features/backups/records/core/stack_records.ts";
+import { restoreShares } from "@/src/features/backups/restore/core/restore_shares.ts";
+import { listApps } from "@/src/features/stacks/status/core/apps.ts";
+import { backupOfApp } from "@/src/features/stacks/status/core/protection.ts";
 import { hasDataToSave } from "@/src/features/backups/schedules/core/stack_schedules.ts";
 import type { JobRun } from "@/src/features/backups/jobs/job_run.leader.ts";
 import { realClock } from "@/src/adapters/host/real_clock.ts";
@@ -48,6 +53,30 @@ Deno.test("a backup has what the app reads in its project, also once the app is 
   await world.ask("POST", `${STACK}/plan-backups`, { Include: ["./conf"] });
   await world.fleet("down");
   assert.deepEqual(short(world, partsOf(world)), FILES);
+});
+
+Deno.test("the status and a recovery's preview show the backup of a static site", async () => {
+  await using world = await deployed();
+  const { store, root } = world;
+  const Time = "2099-01-01T00:00:00Z";
+  const snapshot = { ID: "a", Moment: "b", Stack: "shop", Volume: `${root}/shop/page`, Time };
+  assert.deepEqual(previewRecovery(store, [snapshot]).Apps[0]!.Backups, [{ ID: "b", Time }]);
+
+  const status = () => backupOfApp(store, listApps(store)[0]!);
+  assert.deepEqual(status(), { Kind: "no-data" });
+  const GoodBackup = { ID: "j", At: Time, Backup: "b" };
+  world.change((tx) => putStackBackups(tx, "shop", { GoodBackup, LastBackup: GoodBackup }));
+  assert.deepEqual(status(), { Kind: "whole", At: Time });
+  const LastBackup = { ID: "k", At: Time, Problem: "the disk is full" };
+  world.change((tx) => putStackBackups(tx, "shop", { LastBackup }));
+  assert.deepEqual(status(), { Kind: "whole", At: Time, HasFailedSince: true });
+});
+
+Deno.test("a restore tells the node which project lies around the restored folders", async () => {
+  await using world = await deployed();
+  const parts = partsOf(world).map((part) => ({ ...part, Time: "t" }));
+  const [share] = restoreShares(world.store, parts, { StartedAt: "" }, "shop");
+  assert.deepEqual(share!.request.projects, [`${world.root}/shop`]);
 });
 
 Deno.test("a backup leaves out files that are missing, on a share, or linked elsewhere", async () => {

@@ -88,21 +88,34 @@ Deno.test("a failover leaves the project of another app on its node as it is", a
   await adoptCopies(link, { nodeId: "n2", at: "" }, ["/srv/lib"]);
 });
 
+async function callsToSource(cluster: Cluster): Promise<string[]> {
+  const asked: string[] = [];
+  const ask = (_: string, path: string) => {
+    asked.push(path.split("?")[0]!);
+    return Promise.resolve(resultLines(() => Promise.resolve(null)));
+  };
+  const clock = Object.assign(cluster.clock, { now: () => cluster.nowMs });
+  const work = new VolumeWork({ store: cluster.store, clock, ask } as never);
+  await new MovedData(work).askSources(new AbortController().signal);
+  return asked;
+}
+
+Deno.test("a drain does not empty the project's folder", async () => {
+  const cluster = await new Cluster().up(ARR);
+  deployFrom(cluster, "s", "/srv/lib", "n1");
+  const { id } = cluster.perform("volume.move", { name: "/srv/lib", to: "n2", isForDrain: true });
+  await finish(cluster, { ID: id, Names: ["/srv/lib"] });
+  assert.equal(cluster.nodes(ARR), "n2");
+  assert.deepEqual(await callsToSource(cluster), []);
+});
+
 for (const project of ["/srv/lib", "/srv"]) {
   Deno.test(`a move empties a folder only if it is not the project's (${project})`, async () => {
     const cluster = await new Cluster().up(ARR);
     deployFrom(cluster, "s", project, "n1");
     const { Moves: [started], Lines, Warnings } = startMove(cluster);
     await finish(cluster, started!);
-    const asked: string[] = [];
-    const ask = (_: string, path: string) => {
-      asked.push(path.split("?")[0]!);
-      return Promise.resolve(resultLines(() => Promise.resolve(null)));
-    };
-    const clock = Object.assign(cluster.clock, { now: () => cluster.nowMs });
-    const work = new VolumeWork({ store: cluster.store, clock, ask } as never);
-    await new MovedData(work).askSources(new AbortController().signal);
-    assert.deepEqual(asked, project === "/srv" ? ["data-leave"] : []);
+    assert.deepEqual(await callsToSource(cluster), project === "/srv" ? ["data-leave"] : []);
     assert.equal(/edits on n1 no longer reach/.test(Lines.join()), project !== "/srv");
     assert.deepEqual(Warnings, [], "a warning would make the command ask for consent");
   });

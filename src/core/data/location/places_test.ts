@@ -355,7 +355,7 @@ Deno.test("after a reset, a task starts empty although there is a copy, and the 
   assert.deepEqual(unwantedCopies(world.store), []);
 });
 
-Deno.test("a move needs rsync on both nodes, and says so before it begins", () => {
+Deno.test("a move needs two nodes that can copy data, and says so before it begins", () => {
   const world = new VolumeWorld("h1", "h2", "h3");
   const holder = world.start("db");
   world.report(holder, "data");

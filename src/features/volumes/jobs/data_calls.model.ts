@@ -36,15 +36,23 @@ export type ArrivingPart = Infer<typeof ArrivingPart>;
  * What a move finds on its target.
  * - `none`: there is no file.
  * - `spare`: the data is as it was sent, and its app has gone on with it elsewhere.
+ * - `unproven`: the same for a project's folder, but a power cut can have hidden a write. So it is
+ *   not in the way, and never expires.
  * - `edited`: a project's text file has an edit, which a move first tries to send to the service.
  * - `unique`: the files may exist nowhere else.
  */
-const PresentData = list(obj({ name: str, state: oneOf(["none", "spare", "edited", "unique"]) }));
+const PresentData = list(
+  obj({ name: str, state: oneOf(["none", "spare", "unproven", "edited", "unique"]) }),
+);
 export type PresentData = Infer<typeof PresentData>;
 
 /** The data that only a move by command sets aside, once the edits have been sent. */
 export const namesInTheWay = (found: PresentData): string[] =>
   found.filter(({ state }) => state === "unique" || state === "edited").map(({ name }) => name);
+
+/** A container outside all services, and its folder inside some data. */
+const InnerOwner = obj({ container: str, path: str });
+export type InnerOwner = Infer<typeof InnerOwner>;
 
 // Fields that several calls have.
 const name = DataName;
@@ -140,11 +148,11 @@ export const DATA_CALLS = callTable({
   /**
    * Tells the source that the move with the id `move` has sent all this data, which allows
    * `data-leave`. `inProject` has the names inside a project's folder. The text files among them
-   * stay where they are.
+   * stay where they are. So do the folders `staying`, which have a project or lie in such a folder.
    */
   "data-sent": {
     timeoutMs,
-    args: obj({ names, move: str, at: str, inProject: names }),
+    args: obj({ names, move: str, at: str, inProject: names, staying: opt(list(name)) }),
     answer: noAnswer,
   },
   /** Whether the node has put the received data in place, for the job with the time `at`. */
@@ -212,12 +220,13 @@ export const DATA_CALLS = callTable({
   },
   /**
    * The name of a running container that writes to some of the data, and belongs to no service.
-   * `hasDiskFailed` is set instead if the disk of one of the folders has failed.
+   * `hasDiskFailed` is set instead if the disk of one of the folders has failed. With `findsInner`,
+   * `inner` is such a container, running or not, that has a folder of its own inside the data.
    */
   "data-stranger": {
     timeoutMs,
-    args: obj({ names }),
-    answer: obj({ name: opt(str), hasDiskFailed: opt(bool) }),
+    args: obj({ names, findsInner: opt(bool) }),
+    answer: obj({ name: opt(str), hasDiskFailed: opt(bool), inner: opt(InnerOwner) }),
   },
   /** The ids of the tasks that can write to the data. */
   "data-tasks": { timeoutMs, args: obj({ names }), answer: list(str) },

@@ -4,7 +4,7 @@
  */
 import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
 import type { View } from "@/src/model/view.ts";
-import { DATA_CALLS } from "./data_calls.model.ts";
+import { DATA_CALLS, type InnerOwner } from "./data_calls.model.ts";
 
 type Link = NodeLink & { readonly store: View };
 
@@ -25,6 +25,15 @@ export async function findStranger(
   return (await askNode(link, data, signal))?.name;
 }
 
+/** The first stranger, running or not, with a folder of its own inside the data. */
+export async function findInnerOwner(
+  link: Link,
+  { nodeId, names }: DataOnNode,
+  signal: AbortSignal,
+): Promise<InnerOwner | undefined> {
+  return (await askNode(link, { nodeId, names, findsInner: true }, signal))?.inner;
+}
+
 /** Whether a stranger or a failed disk keeps the node from putting other data in that place. */
 export async function isDataBlocked(
   link: Link,
@@ -35,7 +44,11 @@ export async function isDataBlocked(
   return answer?.name !== undefined || answer?.hasDiskFailed === true;
 }
 
-async function askNode(link: Link, { nodeId, names }: DataOnNode, signal: AbortSignal) {
+async function askNode(
+  link: Link,
+  { nodeId, ...question }: DataOnNode & { readonly findsInner?: boolean },
+  signal: AbortSignal,
+) {
   const call = DATA_CALLS["data-stranger"];
-  return await callNode(link, nodeId, call, { names }, { signal }).catch(() => undefined);
+  return await callNode(link, nodeId, call, question, { signal }).catch(() => undefined);
 }

@@ -14,6 +14,7 @@ import { emptyFolder, mayHaveData, sizeOf } from "../disks/adapters/folders.ts";
 import { FrozenContainers } from "../freeze/adapters/frozen_containers.ts";
 import { LoneSqliteFiles } from "../freeze/adapters/lone_sqlite_files.ts";
 import { type HostWrite, hostWrites } from "../replace/adapters/host_writers.ts";
+import type { InnerOwner } from "../jobs/data_calls.model.ts";
 import { LocalData } from "../inventory/adapters/local_data.ts";
 import { ReceivedData } from "../receive/adapters/received_data.ts";
 import { SIZE_TIMEOUT_MS } from "../receive/adapters/leftover_data.ts";
@@ -183,6 +184,15 @@ export class NodeVolumes {
     const data = located.flatMap((volume) => volume ?? []);
     const users = data.length > 0 ? await this.data.users(data, signal, spared) : [];
     return users.find(({ isTask }) => !isTask)?.name;
+  }
+
+  /** See {@link LocalData.innerOwner}. */
+  async findInnerOwner(
+    names: readonly string[],
+    signal: AbortSignal,
+  ): Promise<InnerOwner | undefined> {
+    const located = await Promise.all(names.map((name) => this.data.locate(name, signal)));
+    return await this.data.innerOwner(located.flatMap((volume) => volume ?? []), signal);
   }
 
   /**

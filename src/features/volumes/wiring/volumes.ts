@@ -6,8 +6,7 @@ import { AssertionError } from "@/src/base/assert.ts";
 import { ownCommand } from "@/src/wiring/own_command.ts";
 import { helperStarter } from "../patch/adapters/agent/helper_process.ts";
 import { PatchSender } from "../patch/adapters/agent/patch_sender.ts";
-import { machineFamily, missingOf } from "@/src/base/installed.ts";
-import { installCommand, programsOf } from "@/src/base/programs.ts";
+import { copyProblem, hasGnuCopies } from "../disks/adapters/coreutils.ts";
 import {
   type CallContext,
   countingBytes,
@@ -64,6 +63,7 @@ export class OwnVolumes {
   #openBackup: Sources["openBackup"] = () => {
     throw new AssertionError("the feature backups is missing");
   };
+  #hasGnuCopies = false;
   #endWatch = (): void => {};
   #expiry: ReturnType<typeof setInterval> | undefined;
 
@@ -88,6 +88,7 @@ export class OwnVolumes {
   /** Starts the adapters, the watch for mounts that stop answering, and the expiry of old data. */
   async start(): Promise<void> {
     await this.volumes.start();
+    this.#hasGnuCopies = await hasGnuCopies().catch(() => false);
     const { faults } = this.#logger;
     const served = new ServedPaths(this.#engine);
     const mounted = () => served.list(AbortSignal.timeout(LIST_TIMEOUT_MS));
@@ -127,15 +128,13 @@ export class OwnVolumes {
    * the node's description.
    */
   support(): VolumeSupport {
-    const missing = missingOf(programsOf("agent").filter(({ name }) => name === "rsync"));
+    const Problem = copyProblem({ hasGnuCopies: this.#hasGnuCopies });
     const StoppedCopies = this.#composeCopyGuard.stopped();
-    const support = {
+    return {
+      ...(Problem && { Problem }),
       ...VOLUME_SUPPORT,
       ...(StoppedCopies.length > 0 && { StoppedCopies }),
     };
-    if (missing.length === 0) return support;
-    const Problem = `rsync is not installed: ${installCommand(missing, machineFamily())}`;
-    return { Problem, ...support };
   }
 
   /**
@@ -207,9 +206,11 @@ export class OwnVolumes {
       },
       "paused-containers": (_, { signal }) => volumes.pausedByPeople(signal),
       "data-tasks": ({ names }, { signal }) => volumes.data.taskIds(names, signal),
-      "data-stranger": async ({ names }, { signal }) => {
+      "data-stranger": async ({ names, findsInner }, { signal }) => {
         const failed = await onFailedDisks(names.filter(isFolder));
         if (failed.length > 0) return { hasDiskFailed: true };
+        const inner = findsInner && await volumes.findInnerOwner(names, signal);
+        if (inner) return { inner };
         const name = await volumes.findStranger(names, signal);
         return name === undefined ? {} : { name };
       },
@@ -229,8 +230,8 @@ export class OwnVolumes {
         return await volumes.offerAll(names, quiet, patch, signal);
       },
       "data-fetch": (args, { signal, say }) => this.#fetch(args, say, signal),
-      "data-sent": ({ names, move, at, inProject }, { signal }) =>
-        noteAllSent(volumes, names, { move, at }, signal, inProject),
+      "data-sent": ({ names, move, at, ...ofProject }, { signal }) =>
+        noteAllSent(volumes, names, { move, at }, signal, ofProject),
       "edit-read": async ({ name }, { signal }) => {
         const { folder } = await volumes.data.find(name, signal);
         return readEdit(await volumes.engine.ownFolder(signal), name, folder);

@@ -37,6 +37,8 @@ export interface PutJob {
   readonly inner: BytePath;
   /** The folders that the stack's containers can write to. */
   readonly folders: readonly string[];
+  /** The folders of projects around `root`. */
+  readonly projects?: readonly string[] | undefined;
   /** The paths below `root` that stay as they are. */
   readonly spared?: readonly string[] | undefined;
   /** The room that the fetched files take. */
@@ -75,8 +77,9 @@ export async function putFiles(swaps: Swaps, job: PutJob, signal: AbortSignal): 
 }
 
 /** A folder outside the app's reach. One on the data's own mount is best, because renames work. */
-function workParentWithRoom(ownFolder: string, { root, folders, bytes }: PutJob): string {
-  const outside = workParentsOutside(ownFolder, root, [root, ...folders.map(realPath)]);
+function workParentWithRoom(ownFolder: string, job: PutJob): string {
+  const { root, folders, projects, bytes } = job;
+  const outside = workParentsOutside(ownFolder, root, [root, ...folders.map(realPath)], projects);
   const near = outside.filter((parent) => zoneOf(parent) === zoneOf(root));
   const parents = [...near, ...outside];
   if (parents.length === 0) {

@@ -23,7 +23,7 @@ import { putFiles, type PutJob } from "./put_files.ts";
 import { type SavedPath, savedRoom, savedRoot, withSqliteFiles } from "./saved_files.ts";
 import { savedSpelling } from "./saved_names.ts";
 
-type Common = Pick<PutJob, "stack" | "folders" | "spared" | "isDryRun">;
+type Common = Pick<PutJob, "stack" | "folders" | "projects" | "spared" | "isDryRun">;
 
 type SavedPut = SavedPath & Common & { readonly savedAs?: string | undefined };
 

@@ -9,7 +9,7 @@ import type { View } from "@/src/model/view.ts";
 import { accessOf } from "../../repository/model/backup_repository.ts";
 import { repositoryInPlace } from "../../repository/handlers/read_repository.ts";
 import { sendInPieces } from "../../restore/write_project.calls.ts";
-import { innerDataWarnings } from "../../restore/core/inner_data.ts";
+import { innerDataWarnings, projectsAround } from "../../restore/core/inner_data.ts";
 import { isOnNoNode } from "../../records/model/project_folder.ts";
 import { type InData, savedName } from "../core/backup_paths.ts";
 import {
@@ -36,6 +36,7 @@ interface Put {
 interface CommonArgs {
   readonly stack: string;
   readonly folders: readonly string[];
+  readonly projects: readonly string[];
   readonly isDryRun: boolean;
 }
 
@@ -50,10 +51,14 @@ export async function putPath(
   const put = meaning.kind === "data"
     ? await dataPut(request, meaning)
     : await projectPut(request, found, meaning.path);
-  const { value: { Node, folders }, stale } = await own.read((view) => {
+  const { value: { Node, folders, projects }, stale } = await own.read((view) => {
     workingNode(view, put.nodeId, meaning.kind === "data");
     checkNoJob(view, stack, put.name);
-    return { Node: nameOfNode(view, put.nodeId), folders: writableFolders(view, record) };
+    return {
+      Node: nameOfNode(view, put.nodeId),
+      folders: writableFolders(view, record),
+      projects: projectsAround(view, [put.name]),
+    };
   }, signal);
   if (stale) throw new FleetError("unavailable", "no majority of managers answers: try again");
   if (!isDryRun) {
@@ -63,7 +68,7 @@ export async function putPath(
   const result = await asLongAs(
     own,
     (view) => checkNotReplaced(view, put.name),
-    (stop) => put.run({ stack, folders, isDryRun }, AbortSignal.any([signal, stop])),
+    (stop) => put.run({ stack, folders, projects, isDryRun }, AbortSignal.any([signal, stop])),
   );
   return { ...result, Backup, Path, Node, ...(put.warnings?.length && { Warnings: put.warnings }) };
 }

@@ -20,6 +20,8 @@ const putting = {
   stack: str,
   /** All folders that the stack's containers mount. A container can plant links in them. */
   folders: list(str),
+  /** The folders of projects around the restored data. No work folder goes into them. */
+  projects: opt(list(str)),
   isDryRun: bool,
 };
 const common = {

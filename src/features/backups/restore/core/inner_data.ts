@@ -100,6 +100,13 @@ function projectFolders(
   return projects.filter(({ path }) => !ownPaths.some((own) => isInside(`${own}/`, path)));
 }
 
+/** The folders from which stacks were deployed, and that contain some of the data `names`. */
+export function projectsAround(view: View, names: readonly string[]): string[] {
+  const folders = versionsInUse(view)
+    .flatMap(({ Folder }) => Folder?.Origin?.IsTrusted ? Folder.Path : []);
+  return [...new Set(folders)].filter((folder) => names.some((name) => isInside(name, folder)));
+}
+
 /** One sentence for each outermost folder that stays. */
 export function innerDataWarnings(folders: readonly FolderOfOtherApp[]): string[] {
   const staying = folders.filter(({ isLost }) => !isLost);

@@ -4,7 +4,7 @@ import type { NodeShare, RequestedPart } from "@/src/features/volumes/replace/mo
 import type { JobPart, StackJob } from "../../records/model/stack_backup.ts";
 import { isProjectPart } from "../../records/model/project_parts.ts";
 import { repositoryAccess } from "../../repository/core/repository_access.ts";
-import { foldersOfOtherApps } from "./inner_data.ts";
+import { foldersOfOtherApps, projectsAround } from "./inner_data.ts";
 
 /** A part comes from a snapshot, or from old data that its node has set aside at `Time`. */
 export interface RestoredPart extends Pick<JobPart, "Name" | "NodeID" | "Slots" | "RealPath"> {
@@ -39,11 +39,13 @@ function sharesOf(view: View, parts: readonly RestoredPart[], job: RestoreJob): 
   const source = parts.some(({ Snapshot }) => Snapshot)
     ? { source: "repository", access: repositoryAccess(view) } as const
     : { source: "aside" } as const;
+  const projects = projectsAround(view, parts.map(({ Name }) => Name));
   const common = {
     ...source,
     at: job.StartedAt,
     mayOverwrite: job.Overwrite ?? false,
     ...(isNewMachine && { isNewMachine }),
+    ...(projects.length > 0 && { projects }),
   };
   const requested = (part: RestoredPart): RequestedPart => {
     const isRecovered = isNewMachine && part.Snapshot !== undefined;

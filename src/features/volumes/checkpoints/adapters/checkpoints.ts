@@ -2,6 +2,9 @@
  * A node's answers to the leader's calls about checkpoints. A request's time `at` identifies one
  * update's checkpoints.
  */
+import { FleetError } from "@/src/base/errors.ts";
+import { isOnPath, machineFamily } from "@/src/base/installed.ts";
+import { missingSentence } from "@/src/base/programs.ts";
 import { NewestWins } from "@/src/base/newest_wins.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
 import type { NodeVolumes } from "../../node_volumes/node_volumes.adapters.ts";
@@ -48,6 +51,7 @@ export class Checkpoints {
     { stack, names }: Pick<CheckpointRequest, "stack" | "names">,
     signal: AbortSignal,
   ): Promise<void> {
+    checkHasRsync();
     // Recovers from interrupted swaps of data, and returns fleet's own folder on this node.
     const ownFolder = await this.#volumes.received.replacer.swaps.ownFolderAfterRecovery(signal);
     await this.#refuseHostWrites(stack, names, signal);
@@ -63,6 +67,7 @@ export class Checkpoints {
   copy(request: CheckpointRequest, caller: AbortSignal): Promise<void> {
     const { stack, names, at } = request;
     return this.#runAlone(stack, caller, async (ownFolder, signal) => {
+      checkHasRsync();
       // The cluster cannot stop a stranger.
       for (const name of names) await this.#volumes.refuseStrangers(name, signal);
       await this.#refuseHostWrites(stack, names, signal);
@@ -222,4 +227,10 @@ function draftsOf(ownFolder: string, outerData: readonly OuterData[], at: string
     if (!entry) throw checkpointDeleted(data.name);
     return { ...entry, dataPath: data.folder };
   });
+}
+
+/** @throws FleetError invalid, because another attempt would not help */
+function checkHasRsync(): void {
+  if (isOnPath("rsync")) return;
+  throw new FleetError("invalid", missingSentence("rsync", machineFamily()));
 }

@@ -2,7 +2,8 @@
  * Commands for exact copies. Other coreutils than GNU's, such as the Rust ones, lose owners, times
  * and links, or fail at a socket. rsync takes their place, but cannot clone files.
  */
-import { isOnPath } from "@/src/base/installed.ts";
+import { isOnPath, machineFamily, missingOf } from "@/src/base/installed.ts";
+import { installCommand, PROGRAMS } from "@/src/base/programs.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
 import { mayReportFalseHoles } from "./false_holes.ts";
 import { RSYNC_ATTRIBUTE_FILTERS } from "./location_attributes.ts";
@@ -23,6 +24,22 @@ export async function isGnu(program: "cp" | "mv" | "sync" | "timeout"): Promise<
 async function copiesExactly(program: "cp" | "mv"): Promise<boolean> {
   if (mayReportFalseHoles() && isOnPath("rsync")) return false;
   return await isGnu(program);
+}
+
+export const hasGnuCopies = async (): Promise<boolean> => await isGnu("cp") && await isGnu("mv");
+
+/**
+ * Why this machine cannot put moved or copied data in its place; undefined if it can.
+ * @param folders where programs are searched
+ */
+export function copyProblem(
+  machine: { readonly hasGnuCopies: boolean },
+  folders?: readonly string[],
+): string | undefined {
+  const missing = missingOf(PROGRAMS.filter(({ name }) => name === "rsync"), folders);
+  if (missing.length === 0 || (machine.hasGnuCopies && !mayReportFalseHoles())) return undefined;
+  const cause = machine.hasGnuCopies ? "its old ZFS" : "its cp, which is not GNU's,";
+  return `${cause} needs rsync for exact copies: ${installCommand(missing, machineFamily())}`;
 }
 
 /** Keeps hard links, ACLs, attributes, holes and owners, and compares times to the nanosecond. */

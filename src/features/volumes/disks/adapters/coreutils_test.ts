@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { copyProblem } from "./coreutils.ts";
 import { withFolder } from "@/tests/support/changing_trees.ts";
 import { needing } from "@/tests/support/needs.ts";
 import { addOddities, printTrees } from "@/tests/support/tree_print.ts";
@@ -28,3 +29,12 @@ test("copies and moves are exact without GNU's coreutils", () =>
       assert.equal(await print(folder), await print("."));
     }
   }));
+
+Deno.test("moves and copies need rsync only where cp and mv cannot copy exactly", () => {
+  const withoutRsync: string[] = [];
+  assert.equal(copyProblem({ hasGnuCopies: true }, withoutRsync), undefined);
+  assert.match(
+    copyProblem({ hasGnuCopies: false }, withoutRsync)!,
+    /needs rsync.* install .*rsync/,
+  );
+});

@@ -7,7 +7,7 @@ import { exists } from "./folders.ts";
 import { isWorkName } from "./work_folder_names.ts";
 import { OpenFolder } from "./open_folder.ts";
 import { isWithin } from "./byte_paths.ts";
-import { nearestFolder, zoneOf } from "./path_facts.ts";
+import { nearestFolder, realPath, zoneOf } from "./path_facts.ts";
 
 /** The entries that make a folder a project or the context of a build. */
 const PROJECT_FILES = [
@@ -26,21 +26,24 @@ export function workParentFor(
   ownFolder: string,
   path: string,
   dataPaths: readonly string[],
+  projects: readonly string[] = [],
 ): string {
-  const outside = workParentsOutside(ownFolder, path, dataPaths);
+  const outside = workParentsOutside(ownFolder, path, dataPaths, projects);
   return outside.find((parent) => zoneOf(parent) === zoneOf(path)) ?? nearestFolder(path);
 }
 
 /**
  * The folders that could take a copy of `path`: fleet's own folder, and a folder around `path`.
  * A folder within one of `dataPaths` is left out.
+ * @param projects folders that count as projects even if their compose file is missing
  */
 export function workParentsOutside(
   ownFolder: string,
   path: string,
   dataPaths: readonly string[],
+  projects: readonly string[] = [],
 ): string[] {
-  const candidates = [ownFolder, outsideProjects(nearestFolder(dirname(path)))];
+  const candidates = [ownFolder, outsideProjects(nearestFolder(dirname(path)), projects)];
   return candidates.filter((parent) => !dataPaths.some((dataPath) => isWithin(parent, dataPath)));
 }
 
@@ -49,12 +52,13 @@ export function workParentsOutside(
  * Without such a project it is `start` itself. In a project, a build would copy old data into its
  * image, and a person would move or delete it.
  */
-function outsideProjects(start: string): string {
+function outsideProjects(start: string, projects: readonly string[]): string {
+  const known = projects.map(realPath);
   const zone = zoneOf(start);
   let parent = start;
   let folder = start;
   while (folder !== "/" && zoneOf(dirname(folder)) === zone) {
-    if (isProject(folder)) parent = dirname(folder);
+    if (known.includes(folder) || isProject(folder)) parent = dirname(folder);
     folder = dirname(folder);
   }
   return parent;

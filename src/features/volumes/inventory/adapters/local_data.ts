@@ -17,6 +17,7 @@ import { hasFormerFiles } from "./former_folders.ts";
 import { behindLink, describeData } from "./describe_data.ts";
 import { checkedRealPath } from "./checked_path.ts";
 import { type Reach, reachesByContainer, realPathOrGiven } from "./mount_reach.ts";
+import type { InnerOwner } from "../../jobs/data_calls.model.ts";
 import { formerRefusal, type FormerUser } from "../core/former_user.ts";
 
 /** A container that mounts some data. */
@@ -114,6 +115,22 @@ export class LocalData {
       signal,
       (reaches) => reaches.some(({ writes }) => writes),
     );
+  }
+
+  /**
+   * The first container outside all tasks, running or not, that writes to a folder inside the data.
+   * One that also mounts the data itself is an earlier user of the same data, and does not count.
+   */
+  async innerOwner(
+    data: readonly LocalVolume[],
+    signal: AbortSignal,
+  ): Promise<InnerOwner | undefined> {
+    const isData = ({ path }: Reach): boolean => data.some(({ folder }) => folder === path);
+    for (const [container, reaches] of await reachesByContainer(this.#engine, data, true, signal)) {
+      const inner = reaches.find(({ writes, within }) => writes && !within);
+      if (!inner || reaches.some(isData) || await this.#engine.taskOf(container, signal)) continue;
+      return { container: container.Names?.[0]?.slice(1) ?? container.Id, path: inner.path };
+    }
   }
 
   /** The real paths in or around the data that running containers have mounted for writing. */

@@ -36,6 +36,25 @@ Deno.test("only a container that writes to the data keeps it from being replaced
   assert.deepEqual(described.map(({ path }) => path), [folder, undefined]);
 });
 
+Deno.test("a plain container owns its folder inside the data, also while it is stopped", async () => {
+  const data = [{ name: "/srv/a", folder: "/srv/a", createdAt: "", labels: {}, isBound: true }];
+  const ownerAmong = (sources: string[], { RW = true, taskId = undefined as unknown } = {}) => {
+    const Mounts = sources.map((Source) => ({ Type: "bind", Source, Destination: Source, RW }));
+    const engine = {
+      containers: (withStopped: boolean) =>
+        withStopped ? [{ Id: "1", Names: ["/pad"], Mounts }] : [],
+      list: () => [],
+      taskOf: () => taskId,
+    };
+    return new LocalData(engine as unknown as EngineVolumes, "/agent").innerOwner(data, signal);
+  };
+  assert.deepEqual(await ownerAmong(["/srv/a/pad"]), { container: "pad", path: "/srv/a/pad" });
+  assert.equal(await ownerAmong(["/srv/a/pad"], { RW: false }), undefined);
+  assert.equal(await ownerAmong(["/srv/a/pad"], { taskId: "t" }), undefined);
+  assert.equal(await ownerAmong(["/srv/a", "/srv/a/pad"]), undefined);
+  assert.equal(await ownerAmong(["/srv", "/srv/ab"]), undefined);
+});
+
 Deno.test("the data of a volume whose folder is a link is behind that link", async () => {
   await using cleanup = new AsyncDisposableStack();
   const root = await Deno.realPath(await Deno.makeTempDir());

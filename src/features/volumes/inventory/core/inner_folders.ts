@@ -99,12 +99,10 @@ export function checkNoOtherApp(view: View, moving: readonly string[], { From, T
 
 /**
  * Those of the data of one move that keep their files on its source, because `fleet up` needs them
- * there: a folder with a project, and the data inside it. A drain takes all of it, because the app
- * returns by itself only to a home without files of its own.
+ * there: a folder with a project, and the data inside it.
  */
 export function stayingWithProject(view: View, moved: readonly string[], from: string): string[] {
-  const { Move, LastMove } = view.get("volume", moved[0]!) ?? {};
-  if (!moved.some(isFolder) || (Move ?? LastMove)?.Cause === "drain") return [];
+  if (!moved.some(isFolder)) return [];
   const projects = projectsOn(view, from);
   const outer = moved.filter((name) =>
     projects.some(({ path }) => pathIn(view, name, path, from) !== undefined)

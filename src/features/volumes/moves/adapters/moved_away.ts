@@ -4,6 +4,7 @@
  * move has sent.
  */
 import type { LocalVolume } from "../../inventory/adapters/engine_volumes.ts";
+import { birthOf } from "../../inventory/adapters/describe_data.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { refuseHostWrites } from "../../replace/adapters/host_writers.ts";
 import type { Swaps } from "../../replace/adapters/swaps.ts";
@@ -19,24 +20,30 @@ import { isFolder } from "@/src/model/data/task_data.ts";
 import { maybeLeave, staysInProject } from "../../set_aside/adapters/left_files.ts";
 import type { NodeVolumes } from "../../node_volumes/node_volumes.adapters.ts";
 
-/**
- * Records that a move has sent this data, which allows {@link leave}.
- * @param inProject those of the names that lie in a project's folder. If one is a small text
- * file, it also stays on this node, so that the person can still edit it.
- */
+interface ProjectNames {
+  /** The names that lie in a project's folder. A small text file among them stays, for edits. */
+  readonly inProject?: readonly string[];
+  /** The folders that keep their files, because a project needs them. */
+  readonly staying?: readonly string[] | undefined;
+}
+
+/** Records that a move has sent this data, which allows {@link leave}. */
 export async function noteAllSent(
   volumes: NodeVolumes,
   names: readonly string[],
   transfer: Sent,
   signal: AbortSignal,
-  inProject: readonly string[] = [],
+  { inProject = [], staying = [] }: ProjectNames = {},
 ): Promise<void> {
   const ownFolder = await volumes.engine.ownFolder(signal);
   for (const name of names) {
     const path = (await volumes.data.locate(name, signal))?.folder;
     // Notes whether the data is such a text file. `leave` reads that note with `staysInProject`.
     maybeLeave(ownFolder, name, inProject.includes(name) ? path : undefined);
-    noteSent(ownFolder, name, { ...transfer, path });
+    const stayingBirth = path && staying.includes(name)
+      ? birthOf(await Deno.stat(path))
+      : undefined;
+    noteSent(ownFolder, name, { ...transfer, path, stayingBirth });
   }
 }
 

@@ -311,6 +311,27 @@ Deno.test("data that is unchanged since a move has sent it is no obstacle, and e
     assert.deepEqual(await kindsAside(target), ["unique"]);
   }));
 
+Deno.test("an unchanged project is no obstacle after a reboot, and never expires", () =>
+  withNodes(async (world) => {
+    const { root, data: name, own, target } = world;
+    const sendAndReboot = async (staying: string[]) => {
+      await later(root);
+      writeNote(`${own}/sent/${keyOf(own, name)}@began`, "the mounting of an earlier boot");
+      await noteAllSent(target, [name], { move: "m", at: AT }, signal, { staying });
+      await later(root);
+    };
+    const moveBack = () => moveIn(world, { name, sentAs: "m" });
+    await sh(`printf rows >${name}/f`);
+    await sendAndReboot([]);
+    await assert.rejects(moveBack(), /other files are in/);
+    await sendAndReboot([name]);
+    await sh(`printf edit >>${name}/f`);
+    await assert.rejects(moveBack(), /other files are in/);
+    await sendAndReboot([name]);
+    await moveBack();
+    assert.deepEqual([read(`${name}/f`), await kindsAside(target)], ["moved", ["unique"]]);
+  }));
+
 withMounts.test("a file that arrives on the source during the last pass stays in its place", () =>
   withNodes(async ({ root, data, source, pass }) => {
     await sh(`printf rows >${data}/f`);

@@ -5,7 +5,7 @@
 import { factsOf, FleetError } from "@/src/base/errors.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
-import { dataTitle } from "@/src/model/data/task_data.ts";
+import { dataTitle, isFolder } from "@/src/model/data/task_data.ts";
 import type { VolumeMove } from "@/src/model/data/volume.ts";
 import { DATA_CALLS, namesInTheWay } from "../../jobs/data_calls.model.ts";
 import {
@@ -21,7 +21,7 @@ import { refuseOtherNames } from "../../inventory/leader/other_names.ts";
 import type { LeaderVolumesOptions, Passed, VolumeWork } from "../../jobs/volume_work.leader.ts";
 import { inProjectOn, sendEdit } from "@/src/features/stacks/project_files/calls/send_edits.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
-import { findStranger } from "../../jobs/find_stranger.calls.ts";
+import { findInnerOwner, findStranger } from "../../jobs/find_stranger.calls.ts";
 import { servicesOfProject } from "@/src/model/relations.ts";
 import { findTakenPort } from "@/src/features/stacks/placement/find_taken_port.calls.ts";
 import { arrivingParts } from "../core/arriving_parts.ts";
@@ -35,7 +35,7 @@ import { leavingServices } from "../core/leaving_services.ts";
 import { checkHostPaths } from "./host_paths.ts";
 import { checkNoReaderLeft } from "../core/left_readers.ts";
 import { checkStillData } from "../core/move_checks.ts";
-import { checkNoOtherApp } from "../../inventory/core/inner_folders.ts";
+import { checkNoOtherApp, stayingWithProject } from "../../inventory/core/inner_folders.ts";
 
 /**
  * Maximum number of copy passes while the tasks are still running. No further pass follows one that
@@ -83,6 +83,7 @@ export async function prepareMove(
     await refuseOtherNames(running.work, { nodeId, names }, signal);
   }
   await refuseStrangerOnTarget(running);
+  await refuseInnerOwners(running);
   await refuseTakenPort(running);
   await checkHostPaths(linkOf(running), move, names);
   await pullImagesOnTarget(linkOf(running), move, names);
@@ -141,6 +142,20 @@ async function refuseStrangerOnTarget({ work, move, names, signal }: RunningMove
     "conflict",
     `container ${stranger} on ${node}, which belongs to no service, uses ${what}: stop it first`,
   );
+}
+
+/** A container that has stopped would find its folder empty, or replaced, at its next start. */
+async function refuseInnerOwners({ work, move, names, signal }: RunningMove): Promise<void> {
+  if (!names.some(isFolder)) return;
+  for (const nodeId of [move.From, move.To]) {
+    const owner = await findInnerOwner(work.options, { nodeId, names }, signal);
+    if (!owner) continue;
+    const node = nameOfNode(work.options.store, nodeId);
+    throw new FleetError(
+      "conflict",
+      `container ${owner.container} on ${node}, which belongs to no service, has its data in ${owner.path}, and the move would take that away: remove the container, or mount only the folders that should move`,
+    );
+  }
 }
 
 /** Otherwise the data would move to a node on which its app cannot start. */
@@ -212,14 +227,15 @@ export async function switchToTarget(running: RunningMove): Promise<number> {
   // A reader or another app can have been deployed during the copy.
   checkNoReaderLeft(running.work.options.store, running.names, running.move);
   checkNoOtherApp(running.work.options.store, running.names, running.move);
+  await refuseInnerOwners(running);
   // A mount can have outgrown the limits while the tasks stopped.
   await refuseOlderFiles(running);
   // The source notes what it has sent, so that it can later set exactly that data aside.
   // `inProject` has the paths inside a compose project's folder, where text files stay.
   const inProject = inProjectOn(running.work.options.store, from, names);
-  await whenSourceIsUnused(() =>
-    callNode(link, from, DATA_CALLS["data-sent"], { names, move: id, at, inProject }, link)
-  );
+  const staying = stayingWithProject(running.work.options.store, running.names, from);
+  const sent = { names, move: id, at, inProject, staying };
+  await whenSourceIsUnused(() => callNode(link, from, DATA_CALLS["data-sent"], sent, link));
   const parts = arrivingParts(running.work.options.store, names, to)
     .map((part, i) => ({ ...part, labels: labels[i] ?? {} }));
   try {

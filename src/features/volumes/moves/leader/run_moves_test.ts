@@ -343,6 +343,22 @@ Deno.test("a move fails before any copy if a plain container uses the data's pat
   assert(!asked.includes("data-offer"));
 });
 
+Deno.test("a move takes no folder from a plain container that has stopped", async () => {
+  const asked: string[] = [];
+  const inner = { container: "pad", path: "/srv/pad" };
+  const { clock, lead, volume, beginMove } = world((nodeId, what) => {
+    asked.push(what);
+    if (what !== "data-stranger") return Promise.resolve();
+    return Promise.resolve(nodeId === "node1" ? { inner } : {});
+  }, ["/srv"]);
+  const stop = lead();
+  await beginMove("node2", "/srv");
+  await clock.advance(1_000);
+  stop();
+  assert.match(volume("/srv")?.LastMove?.Problem ?? "", /^container pad on node1, .* \/srv\/pad/);
+  assert(!asked.includes("data-offer"));
+});
+
 Deno.test("a move fails before any copy if a program on the target has a task's port", async () => {
   const problemWith = async (program: string) => {
     const { clock, lead, volume, beginMove, store } = world((_, what) =>

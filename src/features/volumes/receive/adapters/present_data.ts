@@ -2,6 +2,7 @@
 import { bytePath } from "../../disks/adapters/byte_paths.ts";
 import { exists } from "../../disks/adapters/folders.ts";
 import { find, IS_WORK, literal } from "../../disks/adapters/walk.ts";
+import { birthOf } from "../../inventory/adapters/describe_data.ts";
 import type { ArrivingPart, PresentData } from "../../jobs/data_calls.model.ts";
 import { type Area, areasOf } from "../../replace/adapters/areas.ts";
 import { readEdit, staysInProject } from "../../set_aside/adapters/left_files.ts";
@@ -18,9 +19,13 @@ export async function judgePresentData(
   const areas = await areasOf({ targets: [{ name, path, from: path }], keptLinks: [] }, signal);
   // No move changes a read-only area.
   if (!await hasFile(areas.filter(({ isReadOnly }) => !isReadOnly), signal)) return "none";
-  const wasSent = sentAs !== undefined && lastSent(ownFolder, name)?.move === sentAs;
-  if (!wasSent) return "unique";
-  return await stateSinceSent(ownFolder, name, path) === "unchanged" ? "spare" : "unique";
+  const sent = lastSent(ownFolder, name);
+  if (sentAs === undefined || sent?.move !== sentAs) return "unique";
+  const state = await stateSinceSent(ownFolder, name, path);
+  if (state === "unchanged") return "spare";
+  // Most drains are for a reboot, after which the app must still return to its project.
+  const hasStayed = !!sent.stayingBirth && sent.stayingBirth === birthOf(await Deno.stat(path));
+  return state === "unproven" && hasStayed ? "unproven" : "unique";
 }
 
 /** Folders alone are no data: mount points stay behind. An unreadable folder may have files. */

@@ -37,7 +37,7 @@ type Adoption =
   & Pick<Replacement, "pathsOfOtherApps">;
 
 /**
- * The volume data that this node keeps beside the engine's volumes: incoming moves and restores,
+ * The volume data that this node keeps beside the engine's volumes: incoming moves,
  * standby copies, and old data that was set aside.
  */
 export class ReceivedData {

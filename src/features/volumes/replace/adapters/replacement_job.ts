@@ -22,6 +22,8 @@ export interface Replacement {
   readonly spared?: readonly string[];
   /** The real paths of other apps' folders inside the data. They stay, and may be in use. */
   readonly pathsOfOtherApps?: readonly string[];
+  /** The folders of projects around the data. No work folder goes into them. */
+  readonly projects?: readonly string[] | undefined;
   /**
    * Set for a checkpoint: the inodes and ctimes that the files had when it was taken. Unchanged
    * files then stay in place on every disk. See `compare_with_tree.ts`.

@@ -142,7 +142,7 @@ export class Replacer {
 
   /** Continues the job's earlier steps if the disks are as they were, and else plans anew. */
   async #resumeOrPlan(ownFolder: string, job: Replacement, signal: AbortSignal): Promise<OpenJob> {
-    const { at, names, mayOverwrite = false } = job;
+    const { at, names, mayOverwrite = false, projects = [] } = job;
     const earlier = [...this.#openJobs].find((other) => isSameJob(other, job));
     const source = earlier?.staging.source ?? await job.source(signal);
     const layout = await this.#readLayout(job, source, signal);
@@ -158,7 +158,7 @@ export class Replacer {
     const planning = { ownFolder, source, readsContents: true, mayOverwrite, signal };
     const plan = await planAreas(layout.areas, planning);
     checkConsent(job, plan);
-    const staging = new Staging(this.swaps.open(ownFolder), plan.plans, source);
+    const staging = new Staging(this.swaps.open(ownFolder), plan.plans, source, projects);
     const openJob = { at, names, layout, plan, staging, idleSinceMs: Infinity };
     this.#openJobs.add(openJob);
     return openJob;

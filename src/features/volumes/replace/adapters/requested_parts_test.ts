@@ -53,3 +53,11 @@ test("a recovery leaves and names the files that are newer than their backup", a
   assert.match(keptNote(results).Note!, /new has newer files than its backup, and stays/);
   assert.deepEqual(unrestoredNames(results), []);
 });
+
+test("old data lies outside a project whose compose file is missing", async () => {
+  await using node = await replacingNode("mkdir -p apps/shop/data; echo saved >apps/shop/data/f");
+  const saved = await node.repository("apps/shop/data");
+  await node.sh("echo later >apps/shop/data/f");
+  await node.step("replace", { ...saved, projects: [`${node.disk}/apps/shop`] });
+  assert.equal(await node.sh("find . -name '.fleet-work-*' -printf '%h\\n'"), "./apps\n");
+});

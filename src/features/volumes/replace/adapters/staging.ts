@@ -49,13 +49,20 @@ export class Staging {
   /** The stamps (inode and ctime) of the files that {@link compareAhead} has found equal. */
   #stampsOfEqual: HashSet | undefined;
 
-  constructor(record: string, plans: readonly AreaPlan[], source: Source) {
+  constructor(
+    record: string,
+    plans: readonly AreaPlan[],
+    source: Source,
+    projects: readonly string[],
+  ) {
     this.record = record;
     this.plans = plans;
     this.source = source;
     const ownFolder = dirname(dirname(record));
     const byZone = Map.groupBy(plans, (plan) => plan.area.zone);
-    this.#zones = [...byZone.values()].map((zonePlans) => newZone(ownFolder, zonePlans, plans));
+    this.#zones = [...byZone.values()].map((zonePlans) =>
+      newZone(ownFolder, zonePlans, plans, projects)
+    );
   }
 
   /** False if somebody has deleted fetched data. */
@@ -153,10 +160,13 @@ function newZone(
   ownFolder: string,
   plans: readonly AreaPlan[],
   allPlans: readonly AreaPlan[],
+  projects: readonly string[],
 ): Zone {
   const dataPaths = allPlans.map((plan) => plan.area.path);
   const isInsideData = (parent: string) => dataPaths.some((path) => isWithin(parent, path));
-  const parents = plans.map((plan) => workParentFor(ownFolder, plan.area.path, dataPaths));
+  const parents = plans.map((plan) =>
+    workParentFor(ownFolder, plan.area.path, dataPaths, projects)
+  );
   const parent = parents.find((parent) => !isInsideData(parent)) ?? parents.at(-1)!;
   // A plan keeps `nothing` if its old files must be deleted to make room on the disk.
   const isFull = allPlans.some((plan) => plan.disk === plans[0]!.disk && plan.kept === "nothing");

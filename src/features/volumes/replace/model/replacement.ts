@@ -52,6 +52,8 @@ export const ReplaceRequest = obj({
   repository: opt(str),
   /** The folders that a restore or a failover leaves as they are. Their apps may keep running. */
   ofOtherApps: opt(list(InnerFolder)),
+  /** The folders of projects around a restore's data, whose compose files can be missing. */
+  projects: opt(list(str)),
   /** Consent to delete the files that differ, on a disk without room to set them aside. */
   mayOverwrite: opt(bool),
   /**

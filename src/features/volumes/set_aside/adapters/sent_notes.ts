@@ -28,6 +28,8 @@ export interface Sent {
    * be set aside first, as a part of other data.
    */
   readonly path?: string | undefined;
+  /** The folder's birth, if the data stays with a project. It tells the folder from another disk's. */
+  readonly stayingBirth?: string | undefined;
 }
 
 /** Marks the beginning of the last pass, which can miss a later write by a program of the host. */
