@@ -157,7 +157,7 @@ Deno.test("a manager that was off holds up nobody, and returns with its apps", (
     await t.step("the one command makes it a manager again", async () => {
       const before = await starts(lab, "far");
       await lab.fleet("h1", ...`${UPGRADE} --all`.split(" "));
-      await untilNode(lab, /h3 Ready Reachable/);
+      await untilNode(lab, /h3 Ready (Reachable|Leader)/);
       await lab.converged("new", 3);
       assert.deepEqual(await starts(lab, "far"), before);
     });
