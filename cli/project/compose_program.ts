@@ -119,7 +119,8 @@ export async function placePlaceholders(
           Image: PLACEHOLDER,
           Cmd: ["/use-docker-compose-up"],
           Labels: {
-            ...{ [PROJECT_LABEL]: stack, [SERVICE_LABEL]: key },
+            [PROJECT_LABEL]: stack,
+            [SERVICE_LABEL]: key,
             "com.docker.compose.oneoff": "False",
             "com.docker.compose.container-number": number,
             "com.docker.compose.config-hash": PLACEHOLDER,
