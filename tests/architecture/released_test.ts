@@ -54,7 +54,7 @@ function losses(released: Surface, current: Surface): string[] {
   });
 }
 
-Deno.test("all that the docs of a release have shown is still in the code and in the docs", async () => {
+Deno.test("every name from the docs of a release is still in the code and in the docs", async () => {
   const released = parse(await Deno.readTextFile(fromRoot(LIST)));
   const current = [...MANUAL.shownOf(await codeSurface()), ...MANUAL.ownRows()];
   if (Deno.env.get("RELEASE") === "1") {

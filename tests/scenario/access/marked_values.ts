@@ -224,7 +224,7 @@ export class MarkedCluster implements AsyncDisposable {
     return this.#withoutWaiting((request) => this.ui.fetch(new Request(request, { headers })));
   }
 
-  /** Lets every task fail, and returns all that the leader then sends to a webhook. */
+  /** Lets every task fail, and returns the alerts that the leader sends to a webhook. */
   async alerts(): Promise<string> {
     const { store, write } = this.cli.api;
     await this.#post("/fleet/channels", { Name: "a", Kind: "webhook", URL: "https://a.example" });

@@ -1,6 +1,6 @@
 /** Makes requests of routes' patterns, for the tests that call every route. */
 
-/** Asks for all that a route can tell. Each route ignores the parameters of the others. */
+/** Asks each route for its fullest answer. Each route ignores the parameters of the others. */
 export const QUERY =
   "?since=0&until=9999999999&stdout=1&stderr=1&verbose=1&all=1&status=1&details=1";
 

@@ -32,7 +32,7 @@ const EARLY_SAMPLES = [
 ] as const;
 const { signal } = new AbortController();
 
-/** Migrates the store, and checks that it has all that the release has stored. */
+/** Migrates the store, and checks that none of the release's data is lost. */
 function checkWhole(store: MemoryStore, format: number, dataDir: string): void {
   migrateInPlace(store);
   const web = store.byName("service", "shop_web")!.Spec.TaskTemplate!.ContainerSpec!;

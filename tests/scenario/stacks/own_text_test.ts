@@ -199,7 +199,7 @@ const PRIVATE: Readonly<Record<string, Files>> = {
   },
 };
 
-/** The stored version without what only a restore reads, and all that its deployer can ask of it. */
+/** The stored version without `OnDisk`, and the answers that its deployer gets about it. */
 async function shownVersion(world: World): Promise<string> {
   const stored = JSON.stringify(world.versions(), (key, value) => key === "OnDisk" ? 0 : value);
   const paths = ["", "/1", "/1/project", "/1/record"];

@@ -259,7 +259,7 @@ Deno.test("trusted proxies are addresses or subnets, and an empty list removes t
   assert.equal(trust(), undefined);
 });
 
-Deno.test("the list says to whom each domain is open", () => {
+Deno.test("the list says who may open each domain", () => {
   const cluster = world();
   const domains = "a.org,http-only a.org/admin,http-only,allow=private b.org,http-only";
   cluster.perform("service.create", { spec: spec("a", { "fleet.domain": domains }) });
