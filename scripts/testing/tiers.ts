@@ -56,12 +56,8 @@ const RELEASE_TESTS: readonly string[] = [
   "home/real_apps",
   // CI has these rules in tests/scenario/cluster/notifications_test.ts, and in the tests of problems.
   "home/alarms",
-  // CI has these rules in the simulator.
-  "home/placement",
   // CI has the status in tests/scenario/stacks/status_test.ts.
   "home/grown_cluster",
-  // CI has the rules in tests/scenario/stacks/homecoming_test.ts, and real moves in volumes.
-  "home/homecoming",
   // CI has the rules in stored_edits_test.ts, emptied_data_test.ts and transfers_test.ts.
   "home/leaving_home",
   // CI has the verdicts in tests/scenario/updates/trial_test.ts, and real ones in stacks/safe_update.
@@ -80,8 +76,6 @@ const RELEASE_TESTS: readonly string[] = [
   "home/partial_backup",
   // It saves 2 GiB. Scenario tests and the adapters' tests have its rules in CI.
   "home/whole_backup",
-  // CI has these days in tests/scenario/backups/repository_checks_test.ts, and damage in inspect_test.ts.
-  "home/nightly_checks",
   // CI has a failover, a shutdown and a drain in the tests of volumes, and the rules in tests/scenario.
   "home/year",
   // CI has the rules in compose_copy_guard_test.ts and second_writer_test.ts, and a refusal in stacks/up.
@@ -132,8 +126,6 @@ const RELEASE_TESTS: readonly string[] = [
   "services/history",
   "services/start_order",
   "services/tracing",
-  // CI has these updates in tests/scenario, and real ones in services/orchestration.
-  "services/update_matrix",
   // CI has the plan, the rules on data and the client's lease in tests/scenario.
   "services/one_off",
   // CI has the same rules in tests/scenario/stacks, and unit tests of the proxy and the mesh.
@@ -165,7 +157,6 @@ const RELEASE_TESTS: readonly string[] = [
   "home/standby_faults",
   // CI has these events in the simulator of promises.
   "home/others_off",
-  "home/standby_rollback",
   "home/standby_promises",
 ];
 
