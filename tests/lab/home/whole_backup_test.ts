@@ -154,7 +154,12 @@ Deno.test("apps come back whole", (t) =>
         150_000,
         3_000,
       );
-      await run(`fleet stack backup --schedule never notes; docker volume rm notes_db
+      await run("fleet stack backup --schedule never notes");
+      // A backup is listed before its job has applied the keep rules.
+      const isIdle = async () =>
+        (await server.lab.get<unknown[]>("h1", "/fleet/jobs")).length === 0;
+      await until("the backup has ended", isIdle);
+      await run(`docker volume rm notes_db
         fleet stack restore --yes notes; fleet up`);
       assert.equal(await inApp("cat /db/rows"), "3\n");
       await run("fleet down");
