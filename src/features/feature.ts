@@ -14,6 +14,7 @@ import type { DataFeature } from "../api/data_feature.ts";
 import type { ProxyFeature } from "../api/proxy_feature.ts";
 import type { AccessFeature } from "../core/access/feature.ts";
 import type { LoopFeature } from "../roles/manager/control_loops.ts";
+import type { StandbyPartFeature } from "../roles/manager/cluster_work.ts";
 import type { StuckMoveFeature } from "../model/stacks/stuck_move.ts";
 import type { HomeFeature } from "../model/stacks/project_home.ts";
 import type { StandbyFeature } from "../model/stacks/standby.ts";
@@ -35,6 +36,7 @@ export interface Feature<Own extends object = object>
     GuardingFeature,
     StuckMoveFeature,
     StandbyFeature,
+    StandbyPartFeature,
     VersionFeature,
     DispatcherFeature,
     WatchedFeature,

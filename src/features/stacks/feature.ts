@@ -38,7 +38,7 @@ import { detachedMounts } from "./project_files/adapters/detached_mounts.ts";
 import { staleFileProblems } from "./project_files/core/stale_file_problems.ts";
 import { readContent } from "./project_files/adapters/read_content.ts";
 import { unstoredEditProblems } from "./project_files/core/stored_edits.ts";
-import { storeEdits } from "./project_files/leader/store_edits.ts";
+import { storeEdits, storeEditsOf } from "./project_files/leader/store_edits.ts";
 import { watchFiles } from "./project_files/leader/stale_files.ts";
 import { judgeApps } from "./status/core/verdicts.ts";
 import { riskProblems } from "./status/core/problems.ts";
@@ -120,6 +120,7 @@ export const stacks: Feature<Pick<Host, "engine" | "tasks">> = {
   storeStuckMove,
   stacksThatMayMove,
   appStandby: (view, name) => view.get("stack", name)?.Standby,
+  refreshStandbyPart: storeEditsOf,
   abandonedVersionAt,
   // `docker stack rm` removes a config that stands for the stack's history, which then goes too.
   afterConfigRemoval: forgetHistory,

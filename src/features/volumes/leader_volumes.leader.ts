@@ -8,12 +8,15 @@ import { VolumeMoves } from "./moves/leader/run_moves.ts";
 import { VolumeReports } from "./inventory/leader/volume_reports.ts";
 import { Failovers } from "./standby/leader/failovers.ts";
 import { VolumeWork } from "./jobs/volume_work.leader.ts";
-import type { Leader } from "@/src/roles/manager/cluster_work.ts";
+import type { Leader, StandbyPartFeature } from "@/src/roles/manager/cluster_work.ts";
 import { expireMovedData } from "./set_aside/expire_moved.leader.ts";
 
 export function leadVolumes(leader: Leader): void {
   const { signal } = leader.group;
-  const work = new VolumeWork({ ...leader });
+  const work = new VolumeWork({
+    ...leader,
+    refreshStandby: (apps) => refreshStandby(leader, apps),
+  });
   const reports = new VolumeReports(work);
   reports.start(signal);
   new VolumeMoves(work).start(signal);
@@ -26,4 +29,10 @@ export function leadVolumes(leader: Leader): void {
   leader.onHeartbeat((nodeId, { volumes }) => {
     if (volumes !== undefined) reports.onFingerprint(nodeId, volumes, signal);
   }, signal);
+}
+
+async function refreshStandby(leader: Leader, apps: readonly string[]): Promise<void> {
+  for (const feature of leader.store.features as readonly StandbyPartFeature[]) {
+    await feature.refreshStandbyPart?.(leader, apps);
+  }
 }

@@ -1,3 +1,4 @@
+import type { StoredFeature } from "../../model/objects.ts";
 import type { Group } from "../../base/group.ts";
 import { type HttpAnswer, readAnswer } from "../../base/http/answer.ts";
 import { newId } from "../../base/ids.ts";
@@ -32,6 +33,12 @@ export interface Leader extends
   perform<M extends ControlMethod>(method: M, args: ControlArgs<M>): Promise<ControlResult<M>>;
   /** Calls `listener` until `signal` aborts. */
   onHeartbeat(listener: HeartbeatListener, signal: AbortSignal): void;
+}
+
+/** A feature that keeps a part of an app ready for its standby, beside the copy of its data. */
+export interface StandbyPartFeature extends StoredFeature {
+  /** Brings that part up to date. A new copy counts only afterwards. */
+  refreshStandbyPart?(leader: Leader, apps: readonly string[]): Promise<void>;
 }
 
 /** Starts the leader's control loops and the agents' sessions, and then the loops of features. */

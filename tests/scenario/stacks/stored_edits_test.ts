@@ -69,7 +69,7 @@ function runOn(world: World, nodeId: string, State: TaskState = "running", id = 
 }
 
 /** One run of a new leader's loop. */
-async function check(world: World, nowMs = 0): Promise<void> {
+async function check(world: World, nowMs = 0, apps?: readonly string[]): Promise<void> {
   const answer = (path: string) => {
     const [name, query] = path.split("?");
     if (name === "detached-mounts") return Promise.resolve(world.detached);
@@ -86,7 +86,8 @@ async function check(world: World, nowMs = 0): Promise<void> {
         ? Promise.reject(new FleetError("unavailable", "no answer"))
         : Promise.resolve(resultLines(() => answer(path))),
   };
-  await new EditCheck(leader, new AbortController().signal).run();
+  const edits = new EditCheck(leader, new AbortController().signal);
+  await (apps ? edits.runFor(apps) : edits.run());
 }
 
 /** The contents that a node gets for its task, by their paths in the container. */
@@ -130,6 +131,16 @@ Deno.test("a failover has the edits of folders, files, secrets and configs", asy
   assert.deepEqual(await afterFailover(world), seen("edited"));
   assert.equal(storedPieces(world).length, 4);
   assert.deepEqual(world.services()[0], { ...world.services()[0], Spec, SpecVersion });
+});
+
+Deno.test("the reading for a standby copy stores the edits of that app alone", async () => {
+  await using world = await shop();
+  world.write(files("edited"));
+  await check(world, 0, ["blog"]);
+  assert.equal(world.store.byName("service", "shop_web")!.StoredEdits, undefined);
+  await check(world, 0, ["shop"]);
+  runOn(world, "node2");
+  assert.deepEqual(assigned(world, "node2"), seen("edited"));
 });
 
 Deno.test("the edits stay while the app runs elsewhere, whatever its old node has", async () => {

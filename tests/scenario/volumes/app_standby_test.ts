@@ -4,6 +4,7 @@ import { copiedSets } from "@/src/core/data/failover/copied_sets.ts";
 import { standbyProblems } from "@/src/features/stacks/standby/core/standby_problems.ts";
 import { unwantedCopies } from "@/src/features/volumes/standby/core/unwanted_copies.ts";
 import { failoverPlan } from "@/src/features/volumes/standby/core/failover_plans.ts";
+import { VolumeCopies } from "@/src/features/volumes/standby/leader/make_copies.ts";
 import { timeText } from "@/src/model/meta.ts";
 import { Cluster, SHOP, STATELESS } from "./standby_cluster.ts";
 
@@ -208,4 +209,37 @@ Deno.test("a node that was removed before the first copy keeps its name in the p
   const [problem] = standbyProblems(cluster.store, cluster.nowMs);
   assert.match(problem!.Sentence, /: attic was lost before all data had a copy$/);
   assert.match(problem!.WayOut!, /^bring attic back/);
+});
+
+/** Runs the leader's loop of copies, whose reading of the project's files ends with `read`. */
+async function copyingWith(read: Promise<void>): Promise<Cluster> {
+  const cluster = await new Cluster().up(SHOP);
+  cluster.perform("stack.standby", { name: "s" });
+  const options = {
+    store: cluster.store,
+    clock: cluster.clock,
+    perform: (method: never, args: never) => Promise.resolve(cluster.perform(method, args)),
+    ask: () => Promise.reject(new Error("no answer")),
+    refreshStandby: (apps: readonly string[]) => apps.includes("s") ? read : Promise.resolve(),
+  };
+  const sent = { At: timeText(cluster.nowMs), stepsMs: 0, sizes: [1, 1], frozenMs: 0, workMs: 0 };
+  const sender = { send: () => Promise.resolve(sent as never) };
+  new VolumeCopies({ options } as never, sender).start(new AbortController().signal);
+  await cluster.clock.advance(20_000);
+  return cluster;
+}
+
+Deno.test("a copy counts only after the project's files have been read", async () => {
+  const reading = Promise.withResolvers<void>();
+  const cluster = await copyingWith(reading.promise);
+  assert.equal(cluster.state()["CopiedAt"], undefined);
+  reading.resolve();
+  await cluster.clock.advance(1);
+  assert.equal(cluster.state()["CopiedAt"], timeText(cluster.nowMs));
+});
+
+Deno.test("files that cannot be read hold up a copy for 30 s at most", async () => {
+  const cluster = await copyingWith(new Promise(() => {}));
+  await cluster.clock.advance(16_000);
+  assert.equal(cluster.state()["CopiedAt"], timeText(cluster.nowMs));
 });

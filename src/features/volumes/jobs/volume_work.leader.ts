@@ -15,7 +15,10 @@ export interface LeaderVolumesOptions
   extends
     Pick<Leader, "store" | "clock" | "logger" | "ask" | "perform">,
     Partial<Pick<Leader, "jobWatch" | "nodeId">>,
-    Pick<NodeLink, "watch"> {}
+    Pick<NodeLink, "watch"> {
+  /** Brings up to date what the standbys of these apps need besides their data. */
+  readonly refreshStandby?: (apps: readonly string[]) => Promise<void>;
+}
 
 export class VolumeWork {
   readonly options: LeaderVolumesOptions;

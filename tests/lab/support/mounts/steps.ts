@@ -11,8 +11,6 @@ import { kindOfKey, rewound } from "./oracle.ts";
 
 export type Step = (household: Household) => Promise<void>;
 
-/** A standby reads the project's files every 10 s, and nothing says when it has. */
-const FILES_READ_MS = 11_000;
 const PATIENCE_MS = 120_000;
 
 /** The kind's folders and files on the project's machine. */
@@ -116,7 +114,7 @@ const failover: Step = async (household) => {
   }
   await household.edit(apps, { byOwner: true });
   const editedMs = Date.now();
-  for (const app of apps) await untilCopied(household, app, editedMs + FILES_READ_MS);
+  for (const app of apps) await untilCopied(household, app, editedMs);
   await home.labHost.crash();
   household.running = running.filter((host) => host !== home);
   const isPossible = async () =>

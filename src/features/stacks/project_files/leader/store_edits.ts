@@ -5,8 +5,10 @@
 import { Rest, untilBeat } from "@/src/base/clock.ts";
 import { digestOf } from "@/src/base/digest.ts";
 import { messageOf } from "@/src/base/errors.ts";
+import type { Group } from "@/src/base/group.ts";
 import { newId } from "@/src/base/ids.ts";
 import { isSameJson } from "@/src/base/same_json.ts";
+import { Semaphore } from "@/src/base/semaphore.ts";
 import { knowsCall } from "@/src/model/calls/node_call.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import { unstoredFiles } from "@/src/model/project_files/leaving_files.ts";
@@ -16,6 +18,7 @@ import type { Service } from "@/src/model/services/service.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import type { Applied } from "@/src/model/view.ts";
 import type { Leader } from "@/src/roles/manager/cluster_work.ts";
+import { stackOf } from "../../records/core/stack_services.ts";
 import { switchesStandby } from "../../versions/model/stack_lookups.ts";
 import { askMounts, nodesWithMounts } from "../calls/ask_mounts.ts";
 import { fetchContent, type FetchedContent } from "../calls/fetch_content.ts";
@@ -45,17 +48,32 @@ const UNREADABLE: FetchedContent = { State: "unfit", Obstacle: "could not be rea
 
 type Parts = Pick<Leader, "store" | "writer" | "clock" | "random" | "logger" | "ask">;
 
+type Scope = "all" | "urgent";
+
 const awaitsEdits = ({ table, object }: Applied): boolean =>
   table === "task" && object.EditsRead === "wanted";
 
 const beginsToStop = (change: Applied): boolean =>
   change.table === "node" && !!change.object.Stopping && !change.previous?.Stopping;
 
+/** By the group of a leader's work, which all features share. */
+const checks = new WeakMap<Group, EditCheck>();
+
+function editCheckOf(leader: Leader): EditCheck {
+  const check = checks.get(leader.group) ?? new EditCheck(leader, leader.group.signal);
+  checks.set(leader.group, check);
+  return check;
+}
+
+/** Stores the present edits of these apps. */
+export const storeEditsOf = (leader: Leader, apps: readonly string[]): Promise<void> =>
+  editCheckOf(leader).runFor(apps);
+
 /** Checks regularly, when a standby begins, and before a service leaves its project's node. */
-export async function storeEdits(leader: Parts, signal: AbortSignal): Promise<void> {
+export async function storeEdits(leader: Leader, signal: AbortSignal): Promise<void> {
   const { store, clock, logger } = leader;
   const rest = new Rest();
-  const check = new EditCheck(leader, signal);
+  const check = editCheckOf(leader);
   let allDueAtMs = 0;
   const unsubscribe = store.onApply((changes) => {
     if (changes.some(beginsToStop)) allDueAtMs = 0;
@@ -95,6 +113,8 @@ export class EditCheck {
   readonly #replaceableAtMs = new Map<string, number>();
   /** The nodes that did not answer in this run, and are not asked again in it. */
   #silent = new Set<string>();
+  /** One run at a time, because a run removes the pieces that are not recorded yet. */
+  readonly #turn = new Semaphore(1);
 
   constructor(leader: Parts, signal: AbortSignal) {
     this.#leader = leader;
@@ -102,11 +122,23 @@ export class EditCheck {
   }
 
   /** @param scope `urgent` leaves out the services that only a lost node would take elsewhere */
-  async run(scope: "all" | "urgent" = "all"): Promise<void> {
+  run(scope: Scope = "all"): Promise<void> {
+    return this.#turn.run(() => this.#run([...this.#leader.store.all("service")], scope));
+  }
+
+  async runFor(apps: readonly string[]): Promise<void> {
+    const { store } = this.#leader;
+    const services = (): Service[] =>
+      [...store.all("service")].filter((service) => apps.includes(stackOf(service)));
+    if (!services().some((service) => taskToFollow(store, service))) return;
+    await this.#turn.run(() => this.#run(services(), "all"));
+  }
+
+  async #run(services: readonly Service[], scope: Scope): Promise<void> {
     const { store, writer } = this.#leader;
     this.#signal.throwIfAborted();
     const followed: Followed[] = [];
-    for (const service of [...store.all("service")].filter(({ Originals }) => Originals)) {
+    for (const service of services.filter(({ Originals }) => Originals)) {
       const task = taskToFollow(store, service);
       const awaiting = tasksAwaitingEdits(store, service);
       const isUrgent = awaiting.length + unstoredFiles(service).length > 0 ||

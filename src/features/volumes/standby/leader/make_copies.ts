@@ -37,6 +37,8 @@ const TIMER_ERROR_MS = 10;
 const FIRST_RETRY_MS = 10_000;
 const MAX_RETRY_MS = 60_000;
 const MAX_BACKOFFS = 1_000;
+/** After this time, a copy counts without the project's files, because the data matters more. */
+const MAX_REFRESH_MS = 30_000;
 /**
  * A "stall" is a copy that has failed because its freeze reached the time limit. Each attempt would
  * stall the service again, so these longer limits hold for the pause after it.
@@ -178,6 +180,7 @@ export class VolumeCopies {
         return void this.#backoffs.set(key, { pauseMs: 0, untilMs });
       }
       const sent = await this.#sender.send(due, signal);
+      if (due.kind === "regular") await this.#refreshStandby(due);
       const Stranger = await this.#strangerOnTarget(due, signal);
       const Costs = this.#costsWith(sent, due, dueMs);
       await this.#recordSuccess(
@@ -189,6 +192,21 @@ export class VolumeCopies {
     } catch (error) {
       if (!signal.aborted) await this.#recordFailure(due, key, error);
     }
+  }
+
+  /**
+   * The time of a copy also stands for the project's files, so they are read before it is stored.
+   * A last copy must not wait, and the stop of its node has caused a reading already.
+   */
+  async #refreshStandby(due: DueCopy): Promise<void> {
+    const { store, clock, refreshStandby } = this.#work.options;
+    const apps = appsOf(store, due);
+    if (!refreshStandby || apps.length === 0) return;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const cancel = clock.after(MAX_REFRESH_MS, resolve);
+    refreshStandby(apps).then(resolve, () => resolve());
+    await promise;
+    cancel();
   }
 
   /** The costs to store with a copy that has just arrived. */
