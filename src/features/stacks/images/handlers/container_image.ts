@@ -10,13 +10,9 @@ export async function imageOfContainer(
   { current }: ServicePlan,
   sources: ImageSources,
 ): Promise<string | undefined> {
-  const filters = JSON.stringify({ label: [`com.docker.swarm.service.id=${current!.ID}`] });
   // A stopped container tells nothing while the service's tasks run on other nodes.
   const includesStopped = current!.tasks === 0;
-  const [container] = await sources.get<{ ImageID: string }[]>(
-    `/containers/json?all=${includesStopped}&filters=${encodeURIComponent(filters)}`,
-  ).catch(() => []) ?? [];
-  return container?.ImageID;
+  return await sources.engine.idInContainer(current!.ID, includesStopped);
 }
 
 /**

@@ -10,7 +10,7 @@ import { clusterImage } from "@/src/model/images/cluster_image.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { sharesOf } from "@/src/model/services/sharing.ts";
 import { imageOf } from "../core/spec_image.ts";
-import type { EngineImage } from "./image_sources.ts";
+import type { EngineImage } from "./engine_images.ts";
 import { hasComposeRules, hasPolicyNever, pullsNow } from "../core/pull_rules.ts";
 import type { ImageWork } from "./image_work.ts";
 import { withoutDigest } from "@/src/model/images/image_digest.ts";

@@ -6,7 +6,8 @@ import { messageOf } from "@/src/base/errors.ts";
 import type { ObservedStack } from "@/src/core/stack/plan/plan.ts";
 import { pullProblem } from "@/src/model/images/pull_problem.ts";
 import { engineCopy, heldName } from "@/src/features/images/model/engine_copy.ts";
-import { digestOf, type ImageSources } from "./image_sources.ts";
+import { digestOf } from "./engine_images.ts";
+import type { ImageSources } from "./image_sources.ts";
 import type { Choice, Local } from "./image_choice.ts";
 
 /**
@@ -55,7 +56,7 @@ async function maybeStore(
     if (stored) return stored;
   }
   if (!digest) return undefined;
-  await sources.tag(image.Id, heldName(tag)).catch((error) =>
+  await sources.engine.tag(image.Id, heldName(tag)).catch((error) =>
     warn(`${tag} can be lost when its tag moves: ${messageOf(error)}`)
   );
   return digest;

@@ -19,11 +19,12 @@ import {
   withPolicy,
 } from "../core/spec_image.ts";
 import type { DeployRequest } from "../../request/request.model.ts";
-import type { EngineImage, ImageSources } from "./image_sources.ts";
+import { isTaggedAfter } from "./engine_images.ts";
+import type { ImageSources } from "./image_sources.ts";
 import { forced } from "@/src/model/services/service.ts";
 import type { Choice, Local } from "./image_choice.ts";
 import { knownDigest, lastingDigest } from "./lasting_digest.ts";
-import { isLaterThanContainer, isLaterThanPin, isTaggedAfter } from "./later_image.ts";
+import { isLaterThanContainer, isLaterThanPin } from "./later_image.ts";
 import { withoutDigest } from "@/src/model/images/image_digest.ts";
 
 /**
@@ -96,7 +97,7 @@ async function withImageOfId(
   id: string,
   choice: Choice,
 ): Promise<ServicePlan> {
-  const image = await choice.sources.get<EngineImage>(`/images/${encodeURIComponent(id)}/json`);
+  const image = await choice.sources.engine.byId(id);
   const digest = image && await lastingDigest({ tag, image }, choice);
   return digest ? pinned(service, tag, digest, choice) : service;
 }
@@ -115,7 +116,7 @@ async function withLaterImage(
   const runsTagWithoutDigest = imageOf(service.current?.Spec) === tag;
   if (runsTagWithoutDigest) {
     if (hasFleetMovedTag) return unchanged(service, tag, choice);
-    if (!await isLaterThanContainer(local, service, choice)) return unchanged(service, tag, choice);
+    if (!await isLaterThanContainer(service, local, choice)) return unchanged(service, tag, choice);
     return await withEngineImage(service, local, choice);
   }
 

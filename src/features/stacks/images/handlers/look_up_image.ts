@@ -7,7 +7,7 @@ import { clusterImage } from "@/src/model/images/cluster_image.ts";
 import type { Distribution } from "@/src/model/images/pinned_image.ts";
 import { isPullLimit, pullLimitError } from "@/src/model/images/pull_limit.ts";
 import { imageOf } from "../core/spec_image.ts";
-import { digestOf } from "./image_sources.ts";
+import { digestOf } from "./engine_images.ts";
 import { pullsNow } from "../core/pull_rules.ts";
 import { mayPull } from "./image_contents.ts";
 import type { ImageWork } from "./image_work.ts";

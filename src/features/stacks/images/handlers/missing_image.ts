@@ -12,7 +12,7 @@ import { nodeOfProject, projectOf } from "@/src/model/stacks/project_home.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
 import { imageOf } from "../core/spec_image.ts";
-import type { PullFailure } from "./image_sources.ts";
+import type { PullFailure } from "./pull_for_deployment.ts";
 import { FIND_IMAGE_CALLS } from "../model/find_image_call.ts";
 
 const MAX_ASKED_NODES = 32;
