@@ -31,12 +31,12 @@ export async function fetchOutside(
   redirects = 0,
 ): Promise<Response> {
   const target = new URL(url);
-  const host = target.hostname.replace(/^\[|\]$/g, "");
+  const host = bareHost(target);
   let trust;
   try {
     return await fetch(url, init);
   } catch (error) {
-    if (!messageOf(error).includes("invalid peer certificate")) throw error;
+    if (!isCertificateRefused(error)) throw error;
     if (target.protocol === "https:") trust = await installedTrust(host, init.authorities);
     if (!trust && !messageOf(error).includes("CaUsedAsEndEntity")) throw error;
   }
@@ -45,7 +45,7 @@ export async function fetchOutside(
       `its certificate is self-signed: install it on this machine, and check that it names ${host} and has not expired`,
     );
   }
-  const answer = await ask(target, init, { host, ...trust, ...init.identity });
+  const answer = await fetchDirectly(target, init, { ...trust, ...init.identity });
   const location = REDIRECTS.includes(answer.status) && answer.headers.get("location");
   if (!location || init.redirect === "manual") return answer;
   await answer.body?.cancel();
@@ -60,11 +60,21 @@ export async function fetchOutside(
   return await fetchOutside(next, { ...init, headers, ...changed }, redirects + 1);
 }
 
-async function ask(
-  { host, port, pathname, search, username, password, origin }: URL,
+/** Whether `fetch` has failed because it does not trust the server's certificate. */
+export const isCertificateRefused = (error: unknown): boolean =>
+  messageOf(error).includes("invalid peer certificate");
+
+/** An IPv6 address has brackets in a URL. */
+const bareHost = ({ hostname }: URL): string => hostname.replace(/^\[|\]$/g, "");
+
+/** Sends one request over a TLS connection of its own, without a proxy. It follows no redirect. */
+export async function fetchDirectly(
+  url: URL,
   init: OutsideRequest,
-  options: ConnectionOptions & { host: string },
+  trust: ConnectionOptions,
 ): Promise<Response> {
+  const { host, port, pathname, search, username, password, origin } = url;
+  const options = { ...trust, host: bareHost(url) };
   const request = new Request(origin, init);
   const { method, signal } = request;
   const body = await request.bytes();

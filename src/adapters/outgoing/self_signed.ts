@@ -34,17 +34,10 @@ export async function installedTrust(
 ): Promise<Pick<ConnectionOptions, "ca" | "checkServerIdentity"> | undefined> {
   const isUsed = (Deno.env.get("DENO_TLS_CA_STORE") ?? "system").includes("system");
   const bundles = [...isUsed ? await machineBundles() : [], ...more];
-  const known = bundles.flatMap((text) => text.match(PEM) ?? []).flatMap((pem) => {
-    try {
-      const certificate = new X509Certificate(pem);
-      return isUsable(certificate, host, nowMs) ? [{ pem, raw: certificate.raw }] : [];
-    } catch {
-      return [];
-    }
-  });
+  const known = certificatesIn(bundles).filter((one) => isUsable(one, host, nowMs));
   if (known.length === 0) return undefined;
   return {
-    ca: known.map(({ pem }) => pem),
+    ca: known.map(String),
     checkServerIdentity: (_, peer) =>
       known.some(({ raw }) => raw.equals(peer.raw))
         ? undefined
@@ -52,13 +45,52 @@ export async function installedTrust(
   };
 }
 
+/**
+ * Options for `node:tls` that accept only one of `authorities`, or a certificate that one of them
+ * has signed itself. The signature is checked here, so that no chain of version 1 is relied on.
+ */
+export function issuedTrust(
+  authorities: readonly string[],
+): Pick<ConnectionOptions, "ca" | "checkServerIdentity"> {
+  const known = certificatesIn(authorities);
+  return {
+    ca: known.map(String),
+    checkServerIdentity(host, peer) {
+      const shown = new X509Certificate(peer.raw);
+      const isIssued = known.some(({ raw, ca, publicKey }) =>
+        raw.equals(shown.raw) || (ca && shown.verify(publicKey))
+      );
+      if (isIssued && isUsable(shown, host, Date.now())) return undefined;
+      return new Error(`the certificate of ${host} is not from an authority that is given for it`);
+    },
+  };
+}
+
+/** Whether the first certificate in a PEM text is of version 3. */
+export function isVersion3(pem: string): boolean {
+  return certificatesIn([pem]).slice(0, 1).every(hasVersion3);
+}
+
+const hasVersion3 = ({ raw }: X509Certificate): boolean => raw.subarray(0, 13).includes(VERSION_3);
+
+/** Skips the certificates that cannot be read. */
+function certificatesIn(texts: readonly string[]): X509Certificate[] {
+  return texts.flatMap((text) => text.match(PEM) ?? []).flatMap((pem) => {
+    try {
+      return [new X509Certificate(pem)];
+    } catch {
+      return [];
+    }
+  });
+}
+
 function isUsable(certificate: X509Certificate, host: string, nowMs: number): boolean {
-  const { raw, subject, subjectAltName, validFrom, validTo } = certificate;
+  const { subject, subjectAltName, validFrom, validTo } = certificate;
   const isNamed = !subjectAltName
     ? subject.toLowerCase().split("\n").includes(`cn=${host}`)
     : /^[\d.]+$|:/.test(host)
     ? certificate.checkIP(host) !== undefined
     : certificate.checkHost(host) !== undefined;
-  return isNamed && raw.subarray(0, 13).includes(VERSION_3) &&
+  return isNamed && hasVersion3(certificate) &&
     Date.parse(validFrom) <= nowMs && nowMs <= Date.parse(validTo);
 }

@@ -1,18 +1,10 @@
-import { inRange } from "../../base/address_range.ts";
 import { FleetError } from "../../base/errors.ts";
 import { IMAGE_REGISTRY } from "../../model/images/cluster_image.ts";
 import { HUB, type PullLogin, repositoryOf } from "../../model/images/registry_login.ts";
 import { type EngineApi, engineGet } from "../docker/engine.ts";
+import { isInsecureRegistry, type RegistryConfig } from "./engine_trust.ts";
 import { Upstream } from "./upstream.ts";
 import type { RemoteRepository } from "../../model/images/remote_image.ts";
-
-/** The engine's settings for registries. */
-interface RegistryConfig {
-  readonly InsecureRegistryCIDRs?: readonly string[] | null;
-  readonly IndexConfigs?: Readonly<
-    Record<string, { Secure?: boolean; Mirrors?: readonly string[] | null }>
-  >;
-}
 
 const upstream = new Upstream();
 
@@ -29,7 +21,7 @@ export async function openPublic(
 ): Promise<RemoteRepository & { readonly hasMirror: boolean }> {
   const { registry, name } = repositoryOf(image);
   const info = await engineGet<{ RegistryConfig?: RegistryConfig }>(engine, "/info", signal);
-  const { IndexConfigs = {}, InsecureRegistryCIDRs } = info.RegistryConfig ?? {};
+  const config = info.RegistryConfig ?? {};
   if (login?.identitytoken) {
     throw new FleetError("unavailable", `${registry} has a login that only engines can use`);
   }
@@ -37,9 +29,7 @@ export async function openPublic(
   if (address === IMAGE_REGISTRY) {
     throw new FleetError("unavailable", `${registry} is the cluster's registry: write ${address}`);
   }
-  const host = address.replace(/:\d+$/, "");
-  const isInsecure = IndexConfigs[registry]?.Secure === false ||
-    (InsecureRegistryCIDRs ?? []).some((cidr) => inRange(host, cidr));
+  const isInsecure = await isInsecureRegistry(config, registry, signal);
   const { username, password } = login ?? {};
   const repository = {
     registry,
@@ -48,7 +38,7 @@ export async function openPublic(
     ...(username && password ? { login: { username, password } } : {}),
   };
   return {
-    hasMirror: registry === HUB && Boolean(IndexConfigs[HUB]?.Mirrors?.length),
+    hasMirror: registry === HUB && Boolean(config.IndexConfigs?.[HUB]?.Mirrors?.length),
     head: (tag) => upstream.head(repository, tag, signal),
     tags: (keeps) => upstream.tags(repository, keeps, signal),
     config: (digest) => upstream.config(repository, digest, signal),

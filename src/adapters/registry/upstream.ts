@@ -11,7 +11,8 @@ import {
 } from "../../model/images/remote_image.ts";
 import { HUB } from "../../model/images/registry_login.ts";
 import { realClock } from "../host/real_clock.ts";
-import { fetchOutside, type OutsideRequest } from "../outgoing/fetch_outside.ts";
+import type { OutsideRequest } from "../outgoing/fetch_outside.ts";
+import { type Access, CERTS_FOLDER, fetchAsEngine, waysToConnect } from "./engine_trust.ts";
 import { addressesOf, isOffLimits } from "./local_targets.ts";
 import { withinLimit } from "./rate_limit.ts";
 
@@ -35,7 +36,6 @@ const TAGS_PER_PAGE = 1_000;
 const MAX_PAGES = 1_000;
 const MAX_TAGS = 200_000;
 const MAX_AUTHORIZATIONS = 1_000;
-const CERTIFICATES = "/etc/docker/certs.d";
 
 /** One repository of a registry, with the login for it. */
 export interface Repository {
@@ -43,7 +43,7 @@ export interface Repository {
   readonly registry: string;
   readonly name: string;
   readonly login?: { readonly username: string; readonly password: string };
-  /** True if the engine's settings allow plain HTTP. */
+  /** True if the engine's settings allow any certificate, and plain HTTP. */
   readonly isInsecure: boolean;
 }
 
@@ -57,8 +57,14 @@ export class Upstream {
   readonly #authorization = new Map<string, { readonly login: string; readonly header: string }>();
   readonly #resolve: typeof addressesOf;
   readonly #clock: Clock;
+  readonly #certsFolder: string;
 
-  constructor(resolve: typeof addressesOf = addressesOf, clock: Clock = realClock) {
+  constructor(
+    resolve: typeof addressesOf = addressesOf,
+    clock: Clock = realClock,
+    certsFolder: string = CERTS_FOLDER,
+  ) {
+    this.#certsFolder = certsFolder;
     this.#clock = clock;
     this.#resolve = resolve;
   }
@@ -166,12 +172,13 @@ export class Upstream {
     }
   }
 
-  /** Follows redirects itself, to check each address that the registry at `home` has chosen. */
+  /** Follows redirects itself, to check each address that the registry has chosen. */
   async #fetch(
-    home: URL,
+    access: Access,
     url: URL,
     init: OutsideRequest & { readonly signal: AbortSignal },
   ): Promise<Response> {
+    const { home } = access;
     const headers = new Headers(init.headers);
     const fails = (how: string) => new FleetError("unavailable", `${home.host} ${how}`);
     const resolve = ({ hostname }: URL) => abortable(this.#resolve(hostname), init.signal);
@@ -184,7 +191,7 @@ export class Upstream {
           throw fails(`points to ${url.host}, a local address that fleet does not ask for it`);
         }
       }
-      const response = await fetchOutside(url, { ...init, headers, redirect: "manual" });
+      const response = await fetchAsEngine(url, { ...init, headers }, access);
       const location = REDIRECTS.includes(response.status) && response.headers.get("location");
       if (!location) return response;
       await response.body?.cancel();
@@ -205,18 +212,17 @@ export class Upstream {
     const host = registry === HUB ? HUB_HOST : registry;
     const key = `${registry}/${name}`;
     const login = JSON.stringify(repository.login ?? null);
-    const trust = trustFor(registry);
+    const folder = `${this.#certsFolder}/${registry}`;
     let failure: unknown;
-    for (const protocol of isInsecure ? ["https", "http"] : ["https"]) {
-      const home = `${protocol}://${host}`;
+    for (const access of await waysToConnect(host, folder, isInsecure)) {
       const send: Send = (url, init) =>
         withinLimit(
           registry,
-          () => this.#fetch(new URL(home), new URL(url), { ...init, signal, ...trust }),
+          () => this.#fetch(access, new URL(url), { ...init, signal }),
           { clock: this.#clock, signal },
         );
       const ask = (authorization: string | undefined) =>
-        send(`${home}/v2/${name}/${path}`, {
+        send(`${access.home.origin}/v2/${name}/${path}`, {
           method,
           headers: { accept: ACCEPT, ...(authorization ? { authorization } : {}) },
         });
@@ -281,7 +287,14 @@ async function authorize(
   const response = await send(url, basic ? { headers: { authorization: basic } } : {});
   if (!response.ok) {
     await response.body?.cancel();
-    throw new FleetError("unauthorized", `${registry} refuses the login (${response.status})`);
+    const { status } = response;
+    if (status >= 500) {
+      throw new FleetError(
+        "unavailable",
+        `the token server of ${registry} fails with status ${status}`,
+      );
+    }
+    throw new FleetError("unauthorized", `${registry} refuses the login (${status})`);
   }
   return `Bearer ${tokenIn(await bodyOf(registry, response, MAX_TOKEN_BYTES))}`;
 }
@@ -300,24 +313,3 @@ async function bodyOf(registry: string, { body }: Response, maxBytes: number): P
 }
 
 type Send = (url: string | URL, init: OutsideRequest) => Promise<Response>;
-type Trust = Pick<OutsideRequest, "client" | "authorities">;
-const trusts = new Map<string, Trust>();
-
-/** Options for requests that trust the certificates that the engine has for this registry. */
-function trustFor(registry: string): Trust {
-  const known = trusts.get(registry);
-  if (known) return known;
-  let certificates: string[] = [];
-  try {
-    const folder = `${CERTIFICATES}/${registry}`;
-    certificates = [...Deno.readDirSync(folder)].filter(({ name }) => name.endsWith(".crt"))
-      .map(({ name }) => Deno.readTextFileSync(`${folder}/${name}`));
-  } catch {
-    // The folder is usually missing, because most registries have certificates from public CAs.
-  }
-  const trust = certificates.length > 0
-    ? { client: Deno.createHttpClient({ caCerts: certificates }), authorities: certificates }
-    : {};
-  trusts.set(registry, trust);
-  return trust;
-}

@@ -111,6 +111,32 @@ await Deno.stdout.write(bytes);`;
   },
 );
 
+needing("openssl").test("a layer arrives whole over a connection from certs.d", async () => {
+  const folder = await Deno.makeTempDir();
+  const extensions = ["subjectAltName=IP:127.0.0.1", "basicConstraints=CA:FALSE"];
+  const { cert, key } = selfSigned(
+    folder,
+    "own",
+    "nas",
+    ...extensions.flatMap((one) => ["-addext", one]),
+  );
+  const layer = new Uint8Array(16 * 1024 * 1024);
+  await using server = Deno.serve(
+    { hostname: "127.0.0.1", port: 0, cert, key, onListen: () => {} },
+    () => new Response(layer),
+  );
+  const repository = { ...at(server), isInsecure: false };
+  try {
+    await Deno.mkdir(`${folder}/${repository.registry}`);
+    await Deno.writeTextFile(`${folder}/${repository.registry}/ca.crt`, cert);
+    const upstream = new Upstream(undefined, undefined, folder);
+    const pieces = await Array.fromAsync(upstream.blob(repository, DIGEST, signal));
+    assert.equal(pieces.reduce((sum, { length }) => sum + length, 0), layer.length);
+  } finally {
+    await Deno.remove(folder, { recursive: true });
+  }
+});
+
 const serve = (answer: (url: URL, headers: Headers) => Response) =>
   Deno.serve(
     { hostname: "127.0.0.1", port: 0, onListen: () => {} },
@@ -121,6 +147,25 @@ const at = ({ addr }: Deno.HttpServer<Deno.NetAddr>, host = "127.0.0.1") => (
 );
 const challenge = (text: string) =>
   new Response(null, { status: 401, headers: { "www-authenticate": text } });
+
+Deno.test("a token server that fails has refused no login", async () => {
+  let status = 0;
+  await using server = serve(({ origin, pathname }) =>
+    pathname === "/token"
+      ? new Response(null, { status })
+      : challenge(`Bearer realm="${origin}/token"`)
+  );
+  const kinds = {
+    401: "unauthorized",
+    403: "unauthorized",
+    500: "unavailable",
+    503: "unavailable",
+  };
+  for (const [answer, kind] of Object.entries(kinds)) {
+    status = Number(answer);
+    await assert.rejects(new Upstream().head(at(server), "1", signal), { kind });
+  }
+});
 
 Deno.test("a registry's tags and tokens have bounded sizes", async () => {
   let answer = (_: URL) => Response.json({ tags: ["1.0", "1".repeat(129), "a b", "-", "v2_x"] });
