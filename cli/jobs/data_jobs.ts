@@ -8,6 +8,7 @@ import type {
   StackResult,
 } from "@/src/features/backups/records/model/stack_backup.ts";
 import { type JobName, type JobProgress, jobTitle } from "@/src/model/job.ts";
+import { timeMs } from "@/src/model/meta.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { MoveResult, Volume } from "@/src/model/data/volume.ts";
 import type { JobKind, JobResult } from "@/src/model/data/volume_backup.ts";
@@ -92,8 +93,14 @@ export const moveJob = (
   });
 
 export function movedText(names: readonly string[], to: string, result: MoveResult): string {
-  const { PauseMs = 0, Bytes = 0, LastBytes = 0 } = result;
+  const { Bytes = 0, LastBytes = 0 } = result;
   return `Moved ${names.join(", ")} to ${to}: sent ${bytesText(Bytes)}, of which ${
     bytesText(LastBytes)
-  } during a pause of ${(PauseMs / 1000).toFixed(1)} s`;
+  } were the last changes`;
+}
+
+/** When the first of these moves stopped its tasks, by the leader's clock. */
+export function firstStopMs(results: readonly MoveResult[]): number | undefined {
+  const stops = results.map(({ At, PauseMs = 0 }) => timeMs(At) - PauseMs);
+  return stops.length > 0 ? Math.min(...stops) : undefined;
 }

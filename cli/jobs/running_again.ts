@@ -4,6 +4,7 @@ import type { ApiService, ApiTask } from "@/src/client/api_types.ts";
 import { filtersText } from "@/src/client/query.ts";
 import { dataWait } from "@/src/model/data/data_waits.ts";
 import { awaitedBy, awaitedServices } from "@/src/model/services/dependencies.ts";
+import { timeMs } from "@/src/model/meta.ts";
 import { isOneOff } from "@/src/model/services/one_off.ts";
 import { isStopped } from "@/src/model/services/stopped.ts";
 import { dataNames } from "@/src/model/data/task_data.ts";
@@ -19,6 +20,12 @@ import type { StackMoveAnswer } from "@/src/features/volumes/moves/stack_move.mo
 
 /** The tasks that were meant to run before the work began. */
 export type Before = readonly ApiTask[];
+
+interface AfterMove {
+  readonly project?: StackMoveAnswer["Project"];
+  /** When the move stopped the tasks, by the leader's clock. */
+  readonly stoppedMs?: number | undefined;
+}
 
 export const tasksBefore = ({ client }: VerbContext): Promise<Before> =>
   client.get("/tasks", { query: { filters: filtersText([], { "desired-state": ["running"] }) } });
@@ -36,7 +43,7 @@ export async function untilRunningAgain(
   before: Before,
   names: readonly string[],
   done: string,
-  project?: StackMoveAnswer["Project"],
+  { project, stoppedMs }: AfterMove = {},
 ): Promise<boolean> {
   const { client, warn } = context;
   const users = before.filter((task) => dataNames(task).some((name) => names.includes(name)));
@@ -68,6 +75,10 @@ export async function untilRunningAgain(
     if (running.length > 0) warn(`Running again: ${running.sort().join(", ")}`);
     const failed = record.Services.filter(({ State }) => State === "failed");
     for (const { Reason } of failed) warn(`warning: ${done}, but ${Reason}`);
+    if (failed.length === 0 && stoppedMs) {
+      const paused = moved.filter((task) => Services.some(({ ID }) => ID === task.ServiceID));
+      maybeTellPause(context, paused, stoppedMs);
+    }
     await checkNoOlderFiles(context, all.filter((one) => leftWithFiles(one, moved)), done);
     return failed.length === 0;
   } catch (error) {
@@ -78,6 +89,14 @@ export async function untilRunningAgain(
     }
     warn(`warning: ${done}, but it is not known whether its services run: ${messageOf(error)}`);
     return false;
+  }
+}
+
+/** The last change of a task that has just started is its start, or its first good health check. */
+function maybeTellPause({ warn }: VerbContext, tasks: Before, stoppedMs: number): void {
+  const pauseMs = Math.max(...tasks.map(({ UpdatedAt }) => timeMs(UpdatedAt))) - stoppedMs;
+  if (pauseMs > 0) {
+    warn(`Paused for ${(pauseMs / 1000).toFixed(1)} s, until the last service ran again`);
   }
 }
 

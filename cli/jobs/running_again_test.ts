@@ -73,7 +73,7 @@ async function run(
     if (path === "/fleet/problems") return { Problems: [], ...more };
     if (path.endsWith("/services")) return SERVICES;
     if (/\/(nodes|jobs)$/.test(path)) return [];
-    return method === "GET" ? { ...JOB, ID: "rows" } : { ...JOB, ...more };
+    return method === "GET" ? { ...JOB, ...more, ID: "rows" } : { ...JOB, ...more };
   });
   const env: FakeEnvironment = new FakeEnvironment({
     variables: { HOME: "/home/ann", FLEET_HOST: agent.host },
@@ -87,6 +87,19 @@ Deno.test("work on data ends when its services and their dependents are stable",
     const { code, said, asked } = await run(line, { db: WELL, web: WELL, other: WELL });
     assert.deepEqual([code, asked], [0, ["db stable", "web stable"]], `${line}: ${said}`);
     assert.match(said, /Running again: db, web\n$/);
+  }
+});
+
+Deno.test("a move's pause lasts until the last service of its app runs again", async () => {
+  // The tasks stopped at 00:00:00, and the data was in place 3.7 s later.
+  const LastMove = { ...DONE, At: "2026-01-01T00:00:03.700Z", PauseMs: 3_700 };
+  const runsAfter = (seconds: string) => ({ ...WELL, UpdatedAt: `2026-01-01T00:00:${seconds}Z` });
+  const tasks = { db: runsAfter("09.000"), web: runsAfter("14.500"), other: runsAfter("20.000") };
+  for (const line of ["stack move shop h2", "volume move rows h2"]) {
+    const { said } = await run(line, tasks, {}, { LastMove });
+    assert.match(said, /^Paused for 14.5 s, until the last service ran again$/m, line);
+    const failed = await run(line, tasks, { web: "web keeps ending" }, { LastMove });
+    assert.doesNotMatch(failed.said, /Paused/);
   }
 });
 

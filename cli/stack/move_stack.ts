@@ -1,8 +1,9 @@
 /** Moves one stack to a node, for `fleet stack move` and `fleet stack home`. */
 import { FleetError } from "@/src/base/errors.ts";
 import { nodeReference } from "@/src/client/nodes.ts";
+import type { MoveResult } from "@/src/model/data/volume.ts";
 import { confirm } from "../confirm.ts";
-import { movedText, moveJob } from "../jobs/data_jobs.ts";
+import { firstStopMs, movedText, moveJob } from "../jobs/data_jobs.ts";
 import { followJob } from "../jobs/follow.ts";
 import { tasksBefore, untilRunningAgain } from "../jobs/running_again.ts";
 import { warnOfFailure } from "../several.ts";
@@ -46,9 +47,12 @@ export async function moveStack(
   const { Moves, Project } = await ask(false);
   if (detach) return 0;
   let code = 0;
+  const results: MoveResult[] = [];
   for (const { ID, Names } of Moves) {
     try {
-      print(movedText(Names, node, await followJob(context, moveJob(context, Names, ID, stack))));
+      const result = await followJob(context, moveJob(context, Names, ID, stack));
+      print(movedText(Names, node, result));
+      results.push(result);
     } catch (error) {
       warnOfFailure(context, error);
       code = 1;
@@ -57,5 +61,6 @@ export async function moveStack(
   const names = Moves.flatMap(({ Names }) => Names);
   if (code) return code;
   const done = Moves.length > 0 ? "the data has moved" : `${stack} is moving to ${node}`;
-  return await untilRunningAgain(context, before, names, done, Project) ? 0 : 1;
+  const move = { project: Project, stoppedMs: firstStopMs(results) };
+  return await untilRunningAgain(context, before, names, done, move) ? 0 : 1;
 }

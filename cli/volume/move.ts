@@ -6,7 +6,7 @@ import { segment } from "@/src/client/query.ts";
 import { nodeReference } from "@/src/client/nodes.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { followJob } from "../jobs/follow.ts";
-import { movedText, moveJob } from "../jobs/data_jobs.ts";
+import { firstStopMs, movedText, moveJob } from "../jobs/data_jobs.ts";
 import { tasksBefore, untilRunningAgain } from "../jobs/running_again.ts";
 
 interface Begun {
@@ -55,8 +55,10 @@ export const verb = defineVerb({
     const others = await moveTo(context, { name, to: node, from, detach });
     if (detach) return;
     // The person may have given another name of the data, such as a link.
-    const { ID } = await context.client.get<Volume>(path).catch(() => ({ ID: name }));
-    return await untilRunningAgain(context, before, [ID, ...others], "the data has moved") ? 0 : 1;
+    const volume = await context.client.get<Volume>(path).catch(() => undefined);
+    const names = [volume?.ID ?? name, ...others];
+    const move = { stoppedMs: volume?.LastMove && firstStopMs([volume.LastMove]) };
+    return await untilRunningAgain(context, before, names, "the data has moved", move) ? 0 : 1;
   },
 });
 

@@ -46,8 +46,11 @@ export function exitSentence({ code, reason, interrupted }: Exit): string {
 export interface TaskFacts {
   readonly container?: ContainerStatus;
   readonly ports?: readonly PortConfig[];
-  /** Set while a container that stopped in the agent's absence has not started again. */
-  readonly down?: { readonly reason?: string };
+  /**
+   * Set while a container that stopped in the agent's absence has not started again. `foundMs` is
+   * when the agent found it stopped, because a power cut leaves no time of its own.
+   */
+  readonly down?: { readonly foundMs: number; readonly reason?: string };
   /** Set if the container runs although it is not healthy. */
   readonly health?: { readonly state: PoorHealth; readonly reason?: string };
   /** Set if the container runs, or was stopped, although a hook has failed. */

@@ -187,7 +187,10 @@ function started(current: Step, facts: Partial<TaskStatus>): TaskStatus {
 
 function reportRun({ status, options }: Step, facts: TaskFacts): void {
   const isBack = isDown(status) && facts.container !== undefined;
-  options.runs?.({ ...isBack ? recovered(status) : carriedOver(status), ...inStatus(facts) });
+  const kept = isBack ? recovered(status) : carriedOver(status);
+  // The status of a running task has the time of its start, which must not date its end.
+  const ended = facts.down && !isDown(status) && { Timestamp: timeText(facts.down.foundMs) };
+  options.runs?.({ ...kept, ...inStatus(facts), ...ended });
 }
 
 /** The part of a status that the next status keeps. */

@@ -122,11 +122,13 @@ export const VolumePlace = obj({
    * made, and the lost node wrote nothing after `LostAt`. While that is not certain, `MayRunOn` has
    * the lost node's id, and `LostAt` is the time of the failover. `HasEveryWrite` marks a copy
    * that was made after the tasks had stopped. `DownAt` is when the lost node
-   * was marked as down, so a node that has died wrote nothing after it.
+   * was marked as down, so a node that has died wrote nothing after it. `To` is the name of the
+   * node that took over. A later move takes this record along, so the place's node can be another.
    */
   FromCopy: opt(
     obj({
       At: str,
+      To: opt(str),
       LostAt: opt(str),
       DownAt: opt(str),
       MayRunOn: opt(str),
@@ -233,6 +235,8 @@ export const VolumeMove = obj({
   With: opt(str),
   Phase: oneOf(["copy", "switch"]),
   StartedAt: str,
+  /** When the phase `switch` began, which stops the tasks. */
+  StoppedAt: opt(str),
   /** Bytes sent so far, out of `Total`. */
   Bytes: opt(int),
   Total: opt(int),
@@ -254,7 +258,7 @@ export const MoveResult = obj({
   Cause: opt(MoveCause),
   /** Why the move failed. */
   Problem: opt(str),
-  /** How long the move kept tasks from using the data. */
+  /** From the stop of the tasks until `At`. They start only then, so their visitors wait longer. */
   PauseMs: opt(int),
   /**
    * `Bytes` is the total number of bytes sent. `LastBytes` is the part of that total that was sent

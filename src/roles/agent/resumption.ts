@@ -135,7 +135,9 @@ export class Resumption {
     runs?: (facts: TaskFacts) => void,
   ): Promise<Exit> {
     const isListedDown = this.#unseen.has(task.ID) && (await this.stopped(signal)).has(task.ID);
-    if (isListedDown) runs?.({ down: {} });
+    const { clock, order } = this.#parts;
+    const listedMs = clock.now();
+    if (isListedDown) runs?.({ down: { foundMs: listedMs } });
     let hasRun = false;
     const exit = await inner.wait(signal, (facts) => {
       hasRun = true;
@@ -149,11 +151,11 @@ export class Resumption {
       if (isListedDown && !hasRun) runs?.({});
       return exit;
     }
-    const { clock, order } = this.#parts;
+    const foundMs = isListedDown ? listedMs : clock.now();
     const inOrder = async () => {
       await order.until(task, (reason) => {
         this.#note(task, reason);
-        runs?.({ down: { reason } });
+        runs?.({ down: { foundMs, reason } });
       }, signal);
     };
     this.#note(task, LOOKING);

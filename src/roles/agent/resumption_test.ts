@@ -7,6 +7,7 @@ import { silentLogger } from "../../base/log.ts";
 import { SeededRandom } from "../../base/random.ts";
 import { withoutKeys } from "../../core/task/resume.ts";
 import type { Awaited } from "../../core/task/start_order.ts";
+import { timeText } from "../../model/meta.ts";
 import { DEPENDS_LABEL } from "../../model/services/dependencies.ts";
 import { isUp } from "../../model/tasks/task_restarts.ts";
 import type { Assignment } from "../../model/calls/session.ts";
@@ -132,6 +133,15 @@ Deno.test("the tasks of a rebooted node do not count as running before they run"
   assert.equal(up(), 0);
   await clock.advance(11_000);
   assert.equal(up(), 2);
+  await agent.stop();
+});
+
+Deno.test("a power cut is dated when the node finds it, not at the last start", async () => {
+  const { clock, agent } = await rebooted([makeTask("a")]);
+  const bootMs = clock.now();
+  await clock.advance(1_000);
+  const status = agent.worker.statusOf("a")!;
+  assert.deepEqual([isUp(status), status.Timestamp], [false, timeText(bootMs)]);
   await agent.stop();
 });
 

@@ -95,7 +95,7 @@ Deno.test("volumes keep their data when they move or a node is lost", async (t) 
       );
       const said = await typed(`fleet volume move db_data ${other}`);
       console.log(said.trim());
-      assert.match(said, /Moved db_data to h[23]: sent .* during a pause of [\d.]+ s/);
+      assert.match(said, /Moved db_data to h[23]: sent .* were the last changes/);
       const { stdout, stderr } = await load;
       const done = Number(/actually processed: (\d+)/.exec(stdout)?.[1]);
       assert(done > 200, `${stdout}\n${stderr}`);

@@ -136,6 +136,19 @@ Deno.test("a new leader adds what the last one has missed, and repeats nothing",
   assert.equal(world.cluster.store.index, index);
 });
 
+Deno.test("a new leader does not repeat a move for the apps that have its data today", async () => {
+  await using world = await running();
+  const { cluster, told } = world;
+  cluster.addNode("h2");
+  const LastMove = { ID: "m", From: "h2", To: "h1", At: timeText(cluster.nowMs) };
+  cluster.write((tx) => tx.update("volume", { ...tx.get("volume", "files")!, LastMove }));
+  await told();
+  await world.changeLeader(() => cluster.write((tx) => tx.remove("service", "shop_web")));
+  assert.deepEqual(await told("", { words: "move" }), [
+    "the move of files from h2 to h1 succeeded",
+  ]);
+});
+
 Deno.test("the history is bounded, and an app's crashes displace none of its other entries", () => {
   const cluster = new TestCluster();
   const add = (count: number, news: (i: number) => Omit<News, "At">) => {

@@ -357,6 +357,27 @@ Deno.test("after a failover, a person decides on the return", async () => {
   assert.equal(app.where(), "at home on n2");
 });
 
+Deno.test("a failover keeps its machine in all texts, wherever the app goes afterwards", async () => {
+  const app = await App.start(SHOP, { hasStandby: true });
+  const failovers = () =>
+    [...volumeProblems(app.store, app.nowMs)].filter(isProblem).filter(({ Failover }) => Failover)
+      .map(({ Plain }) => Plain?.split(":")[0]);
+  await app.failOver("n2", "n3");
+  app.setNodeState("n2", "ready");
+  await app.drainWithData("n3");
+  await app.run();
+  assert.equal(await app.nodes(SHOP), "n1");
+  app.perform("stack.move", { name: "s", to: "n2" });
+  await app.finishMoves();
+  assert.equal(await app.nodes(SHOP), "n2");
+  assert.deepEqual(failovers(), ["the failover to n3 has worked"]);
+  assert.deepEqual(app.history, [
+    "the app failed over to n3; to return once its home is back: fleet stack move s n2",
+    "the app moved on to n1 for a drain, and is still away from its home n2",
+    "the app is at home on n2",
+  ]);
+});
+
 Deno.test("a person's move changes the home, also to the node on which the app runs", async () => {
   for (const to of ["n1", "n3"]) {
     const app = await App.start(WEB);

@@ -43,7 +43,10 @@ export function record(
     }
   };
   for (const news of fresh) add(of(news), bounded(news), newId);
-  const missed = doubtful.filter((news) => !isKnown(of(news), news));
+  const jobsOnData = new Set([...stored, ...fresh].flatMap((news) => keyOfJob(news) ?? []));
+  const missed = doubtful.filter((news) =>
+    !jobsOnData.has(keyOfJob(news) ?? "") && !isKnown(of(news), news)
+  );
   for (const news of missed.sort((a, b) => timeMs(a.At) - timeMs(b.At))) {
     add(of(news), bounded(news), newId);
   }
@@ -70,6 +73,15 @@ function bounded({ Reason, Services, ...news }: News): News {
     ...(Reason && { Reason: Reason.slice(0, MAX_TEXT_CHARS) }),
     ...(Services && { Services: Services.slice(0, MAX_NAMES) }),
   };
+}
+
+/**
+ * Identifies a job on a volume or folder without its apps, because other apps can have the data by
+ * the time that a new leader looks. Undefined for all other news.
+ */
+function keyOfJob({ Kind, Data, At }: News): string | undefined {
+  const isJob = Kind === "move" || Kind === "backup" || Kind === "restore";
+  return isJob && Data !== undefined ? `${Kind} ${At} ${Data}` : undefined;
 }
 
 /** `add` finds a known deployment by itself. */

@@ -60,6 +60,8 @@ export function sentenceOf(news: News): string {
     case "away-failover":
       return `the app failed over to ${Node}; to return once its home is back: ` +
         `fleet stack move ${news.Apps[0]} ${From}`;
+    case "away-further":
+      return `the app moved on to ${Node} for a drain, and is still away from its home ${From}`;
     case "at-home":
       return `the app is at home on ${Node}`;
     case "backup":

@@ -16,7 +16,7 @@ const KINDS = [
   ...["node-lost", "node-away", "node-back", "node-drained"] as const,
   ...["backup", "restore", "move", "update"] as const,
   // `Node` is where the app runs now, and `From` is its home.
-  ...["away-drain", "away-loss", "away-failover", "at-home"] as const,
+  ...["away-drain", "away-loss", "away-failover", "away-further", "at-home"] as const,
 ] as const;
 
 const newsFields = {

@@ -99,7 +99,7 @@ function reasonForNode(view: View, group: Group, nodeId: string): string {
   const lost = places.find(({ NodeID }) => !isReady(view, NodeID));
   if (lost) return `, because ${nameOfPlace(view, lost)} is lost`;
   // `FromCopy` marks a standby copy that has replaced the data of a lost node.
-  const hasFailedOver = places.some(({ NodeID, FromCopy }) => NodeID === nodeId && FromCopy);
+  const hasFailedOver = places.some(({ FromCopy }) => FromCopy?.To === nameOfNode(view, nodeId));
   return hasFailedOver ? ", where its copy has taken over" : "";
 }
 

@@ -1,7 +1,7 @@
 /** The entries in an app's history that say when it has left its home, and when it is back. */
 import { keepsData } from "@/src/core/data/location/project_data.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
-import { homeNodeOf } from "@/src/core/scheduler/away.ts";
+import { causeOfArrival, homeNodeOf } from "@/src/core/scheduler/away.ts";
 import { isAllowedOn } from "@/src/core/scheduler/project_home.ts";
 import { servicesOfProject } from "@/src/model/relations.ts";
 import type { Away } from "@/src/model/stacks/project_home.ts";
@@ -16,7 +16,11 @@ export function homeNews({ object, previous }: Applied<"stack">, view: View): Ne
   if (!now.Away) return before.Away ? [{ ...entry, Kind: "at-home" }] : [];
   if (now.NodeID === before.NodeID) return [];
   const From = now.Away.HomeName ?? nameOfNode(view, now.Away.HomeID);
-  return [{ ...entry, Kind: kindOfAbsence(view, object.ID, now.Away), From }];
+  const Kind = kindOfAbsence(view, object.ID, now.Away);
+  // `Away.Cause` stays `loss` through later drains, so it does not tell why the app has moved now.
+  const cause = causeOfArrival(view, object.ID, { from: before.NodeID, to: now.NodeID });
+  const hasMovedOn = Kind === "away-failover" && before.Away !== undefined && cause === "drain";
+  return [{ ...entry, Kind: hasMovedOn ? "away-further" : Kind, From }];
 }
 
 function kindOfAbsence(view: View, app: string, away: Away): News["Kind"] {

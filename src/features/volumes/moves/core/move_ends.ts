@@ -15,12 +15,13 @@ import { afterFailure, afterSuccess } from "./volume_after_move.ts";
 
 /** Records the progress of a move. Returns false if the move has ended already. */
 export function progressMove(
-  { tx }: MoveContext,
+  { tx, nowMs }: MoveContext,
   { id, move }: ControlArgs<"volume.progress">,
 ): boolean {
   const volumes = movedWith(tx, id);
+  const stop = move.Phase === "switch" && { StoppedAt: timeText(nowMs) };
   for (const volume of volumes) {
-    tx.update("volume", { ...volume, Move: { ...volume.Move!, ...move } });
+    tx.update("volume", { ...volume, Move: { ...stop, ...volume.Move!, ...move } });
   }
   return volumes.length > 0;
 }

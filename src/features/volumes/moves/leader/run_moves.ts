@@ -6,6 +6,7 @@ import { sleep } from "@/src/base/clock.ts";
 import { compareText } from "@/src/base/compare_text.ts";
 import { messageOf } from "@/src/base/errors.ts";
 import type { VolumeMove } from "@/src/model/data/volume.ts";
+import { timeMs } from "@/src/model/meta.ts";
 import { POLL_MS } from "../../jobs/job_link.calls.ts";
 import { MovedData } from "./moved_data.ts";
 import { noteFailure, type VolumeWork } from "../../jobs/volume_work.leader.ts";
@@ -137,7 +138,7 @@ export class VolumeMoves {
   /** Runs the phases that are left, and stores the result. */
   async #move(running: RunningMove): Promise<void> {
     const { move, names, leadership, markEnded } = running;
-    const { clock, perform } = this.#work.options;
+    const { store, clock, perform } = this.#work.options;
     const id = move.ID;
     let sent = 0;
     if (move.Phase === "copy") {
@@ -149,10 +150,10 @@ export class VolumeMoves {
       // This write makes the cluster stop the tasks. Its result is false if the move has ended.
       if (!await perform("volume.progress", { id, move: { Phase: "switch" } })) return;
     }
-    const beganMs = this.#work.pauseBeganMs(names[0]!);
+    const stoppedMs = timeMs(store.get("volume", names[0]!)?.Move?.StoppedAt) || clock.now();
     const lastBytes = await switchToTarget(running);
     const result = {
-      PauseMs: Math.max(0, clock.now() - beganMs),
+      PauseMs: Math.max(0, clock.now() - stoppedMs),
       Bytes: sent + lastBytes,
       LastBytes: lastBytes,
     };

@@ -108,7 +108,7 @@ Deno.test("a new leader has the source set its data aside, unless the data has m
 
 Deno.test("the pause of a move counts from the stop of the tasks, also after a change of leader", async () => {
   let isInUse = true;
-  const { clock, lead, volume, beginMove } = world((_, what) =>
+  const { clock, lead, volume, beginMove, call } = world((_, what) =>
     what === "data-replace" && isInUse
       ? Promise.reject(new FleetError("conflict", "a container uses the data"))
       : Promise.resolve()
@@ -117,6 +117,8 @@ Deno.test("the pause of a move counts from the stop of the tasks, also after a c
   await beginMove("node2");
   await clock.advance(20_000);
   assert.equal(volume()?.Move?.Phase, "switch");
+  // A later write to the record is not the stop.
+  await call("volume.progress", { id: volume()!.Move!.ID, move: { Bytes: 7 } });
   stop();
   const stopNext = lead();
   await clock.advance(20_000);

@@ -2,7 +2,6 @@
 import { shellWord } from "@/src/base/shell_words.ts";
 import { STACK_LABEL } from "@/src/core/data/location/task_data.ts";
 import { dataFlaw } from "@/src/core/data/waits/data_flaws.ts";
-import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { homecomingText, homeStateOf } from "@/src/core/scheduler/homecoming.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import { timeMs } from "@/src/model/meta.ts";
@@ -18,7 +17,8 @@ interface RecentFailover {
   /** The volume or folder with the app's oldest copy, and the time of that copy. */
   readonly name: string;
   readonly copyAt: string;
-  readonly nodeId: string;
+  /** The name of the node that took over. The app may have moved on since. */
+  readonly to: string | undefined;
   /** The sentence that says how much was lost. */
   readonly loss: string;
 }
@@ -35,7 +35,7 @@ export function recentFailovers(view: View, nowMs: number): Map<string, RecentFa
         const app = spec?.Labels?.[STACK_LABEL] || spec?.Name || name;
         const known = byApp.get(app);
         if (!flaw?.isCopy || (known && known.copyAt <= FromCopy.At)) continue;
-        byApp.set(app, { app, name, copyAt: FromCopy.At, nodeId, loss: flaw.Problem });
+        byApp.set(app, { app, name, copyAt: FromCopy.At, to: FromCopy.To, loss: flaw.Problem });
       }
     }
   }
@@ -44,11 +44,11 @@ export function recentFailovers(view: View, nowMs: number): Map<string, RecentFa
 
 /** Once an app's home is back, the problem `app-away` takes over, because a person can act. */
 export function failoverProblems(view: View, nowMs: number): Problem[] {
-  return [...recentFailovers(view, nowMs).values()].flatMap(({ app, name, nodeId, loss }) => {
+  return [...recentFailovers(view, nowMs).values()].flatMap(({ app, name, to, loss }) => {
     const state = homeStateOf(view, app);
     const homecoming = state.kind === "away" ? state.homecoming : undefined;
     if (homecoming?.kind === "after-failover" && homecoming.isHomeBack) return [];
-    const node = nameOfNode(view, nodeId);
+    const toNode = to === undefined ? "" : ` to ${to}`;
     const Command = `fleet status ${shellWord(app)}`;
     return {
       Kind: "volume-data",
@@ -57,9 +57,9 @@ export function failoverProblems(view: View, nowMs: number): Problem[] {
       Title: "Started from a standby copy",
       Page: "#/volumes",
       Failover: app,
-      Sentence: `${app} has failed over to ${node}: ${loss}`,
-      Cause: `${app} has failed over to ${node}`,
-      Plain: `the failover to ${node} has worked: ${loss}`,
+      Sentence: `${app} has failed over${toNode}: ${loss}`,
+      Cause: `${app} has failed over${toNode}`,
+      Plain: `the failover${toNode} has worked: ${loss}`,
       WayOut: state.kind === "away" ? homecomingText(app, state, nowMs) : Command,
       Next: { Aim: "To see where it runs and how it comes home", Command },
     };

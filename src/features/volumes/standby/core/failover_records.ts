@@ -52,10 +52,11 @@ export function beginFailover(
   const loss = { ...lossMarks(tx, request), ...downMark(tx, set.from) };
   const copy = { names: set.names, at: copyTimes.toSorted().at(-1)! };
   for (const feature of controlFeatures(tx)) feature.beforeFailover?.(context, copy);
+  const To = nameOfNode(tx, nodeId);
   for (const [index, volumeName] of set.names.entries()) {
     const volume = findVolume(tx, volumeName);
     // Users are warned that the writes between the copy's time `At` and `LostAt` are missing.
-    const FromCopy = { At: copyTimes[index]!, LostAt: timeText(nowMs), ...loss };
+    const FromCopy = { At: copyTimes[index]!, To, LostAt: timeText(nowMs), ...loss };
     const place = placeForCopy(volume, { from: set.from, to: nodeId, nowMs }, FromCopy);
     tx.update("volume", withPlace(volume, place));
   }
