@@ -1,5 +1,6 @@
 /** A real `poweroff` under systemd, with the installed unit, makes a last copy of an app's data. */
 import assert from "node:assert/strict";
+import { VOLUME_PORT } from "@/src/model/nodes/node_ports.ts";
 import { NETWORK_IMAGE } from "../lab/support/network_image.ts";
 import type { Machine } from "./support/machine.ts";
 import { allEnded, RELEASES, withSite } from "./support/site.ts";
@@ -28,6 +29,10 @@ const START_VPNS = `systemd-run --unit=tunnel -p 'ExecStopPost=/bin/ip link set 
 /** A person's own unit, which needs the agent when it stops. */
 const START_FAREWELL = `systemd-run --unit=farewell -p After=fleet.service \\
   -p 'ExecStop=/bin/sh -c "sleep 2; fleet info >/dev/null && touch /farewell"' sleep 1d`;
+/** The machine that gets a copy opens the connection, so it can fetch none with this rule. */
+const REFUSE_COPIES = `nft add table inet own
+  nft 'add chain inet own out { type filter hook output priority 0; }'
+  nft add rule inet own out tcp dport ${VOLUME_PORT} counter reject`;
 const UNITS_OF_0_6_0 = `systemctl stop fleet-shutdown || true
   find ${UNITS} -name 'fleet-shutdown.*' -prune -exec rm -r {} +
   sed -i /^KillMode=/d ${UNITS}/fleet.service; systemctl daemon-reload`;
@@ -60,10 +65,11 @@ Deno.test("poweroff under systemd loses no write", (t) =>
     });
 
     await step("a shutdown does not wait for a copy that fails", async () => {
-      await manager.must("mount --bind /bin/false /usr/bin/rsync");
+      await manager.must(REFUSE_COPIES);
       const seconds = await secondsToPowerOff(worker);
       assert(seconds < 75, `it took ${seconds} s`);
-      await manager.must("umount /usr/bin/rsync");
+      assert.match(await manager.must("nft list table inet own"), /counter packets [1-9]/);
+      await manager.must("nft delete table inet own");
       await worker.powerOn();
       await worker.until(ROWS, /last\nstart$/);
     });
