@@ -21,6 +21,7 @@ import { newsOf } from "@/src/features/history/core/news.ts";
 import { record } from "@/src/features/history/core/record.ts";
 import type { News } from "@/src/features/history/model/happening.ts";
 import { Notifier } from "@/src/features/notifications/notifier.leader.ts";
+import type { Person } from "@/src/model/access/person.ts";
 import { schemasOf, tablesIn } from "@/src/model/objects.ts";
 import type { StackProject } from "@/src/model/stacks/stack_project.ts";
 import { FEATURES } from "@/src/wiring/features.ts";
@@ -152,6 +153,7 @@ export class MarkedCluster implements AsyncDisposable {
   readonly cli: CliCluster;
   readonly ui: ReturnType<typeof createUi>;
   readonly #sessions: UiSessions;
+  readonly #apps = new Map<string, App>();
   #saved: readonly (readonly [ReturnType<typeof tablesIn>[number], readonly { ID: string }[]])[] =
     [];
   #savedIndex = 0;
@@ -172,7 +174,7 @@ export class MarkedCluster implements AsyncDisposable {
       },
     });
     const clock = new ManualClock();
-    const { backend, appOf, passwords } = this.cli.api;
+    const { backend, passwords } = this.cli.api;
     const { watch } = backend;
     backend.watch = (...listener) => {
       this.#request.abort();
@@ -187,7 +189,7 @@ export class MarkedCluster implements AsyncDisposable {
       random: realRandom,
       secure: false,
       asset: () => undefined,
-      api: appOf,
+      api: this.#appOf.bind(this),
       logins: logins(passwords, noSignOn),
       upgrade: () => new Response() as never,
     });
@@ -287,9 +289,16 @@ export class MarkedCluster implements AsyncDisposable {
     this.#savedIndex = store.index;
   }
 
+  /** Keeps each person's API, as an agent does. A new one costs as much as 30 requests. */
+  #appOf(user: string, person?: Person): App {
+    const key = JSON.stringify([user, person]);
+    if (!this.#apps.has(key)) this.#apps.set(key, this.cli.api.appOf(user, person));
+    return this.#apps.get(key)!;
+  }
+
   #admit(name: Account, method: string, target: string): Promise<App> {
-    const { backend, appOf } = this.cli.api;
-    const options = { backend, routes: ROUTES, api: appOf, name, proven() {} };
+    const { backend } = this.cli.api;
+    const options = { backend, routes: ROUTES, api: this.#appOf.bind(this), name, proven() {} };
     return admit(options, { method, target, version: "1.1", headers: [], length: 0 });
   }
 
