@@ -6,13 +6,20 @@ import { type Job, TEST, testJob } from "./job.ts";
 
 const FOLDERS = ["client", "cli", "src", "ui", "tests", "scripts"];
 const SPEED_TEST = "tests/bench/speed_test.ts";
-/** Each of these folders has its own process, so that the lanes end at about the same time. */
+/**
+ * Each of these folders has its own process, so that the lanes end at about the same time. A file
+ * belongs to the first folder that has it.
+ */
 const LARGE_FOLDERS = [
   "src/adapters",
   "src/core",
   "src/features/volumes",
   "src/features",
   "src/roles",
+  "tests/scenario/access",
+  "tests/scenario/backups",
+  "tests/scenario/stacks",
+  "tests/scenario/volumes",
   "tests/scenario",
   "tests/sim",
 ];
