@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import {
   byLayer,
   fromRoot,
+  importedFiles,
   importTarget,
   LAYERS,
   moduleImports,
@@ -116,6 +117,59 @@ Deno.test("every import follows the table of src/README.md", async () => {
   assert.ok(checked > 50, `only ${checked} imports were seen`);
   assert.deepEqual(wrong, []);
   assert.deepEqual([...unused], [], "rows without a file");
+});
+
+interface FeatureRow {
+  readonly features: readonly string[];
+  /** Whether the row's features may import each other. */
+  readonly isCircle: boolean;
+}
+
+/** The table "The order of features" of src/README.md, which begins at the bottom. */
+function featureRows(): FeatureRow[] {
+  const section = sourceText("src/README.md").split("### The order of features")[1]!;
+  const lines = section.split("\n#")[0]!.split("\n").filter((line) => line.startsWith("| `"));
+  return lines.map((line) => ({
+    features: [...line.matchAll(/`(\w+)`/g)].map(([, name]) => name!),
+    isCircle: line.endsWith("| yes |"),
+  }));
+}
+
+function followsOrder(rows: readonly FeatureRow[], from: string, to: string): boolean {
+  const own = rows.findIndex(({ features }) => features.includes(from));
+  const other = rows.findIndex(({ features }) => features.includes(to));
+  if (own !== other) return other < own;
+  return from === to || rows[own]!.isCircle;
+}
+
+Deno.test("an import of a higher row breaks the order, and one of the same row needs a circle", () => {
+  const rows = [
+    { features: ["disks", "keys"], isCircle: false },
+    { features: ["apps", "moves"], isCircle: true },
+  ];
+  assert.ok(followsOrder(rows, "apps", "disks"));
+  assert.ok(followsOrder(rows, "apps", "moves"));
+  assert.ok(followsOrder(rows, "disks", "disks"));
+  assert.ok(!followsOrder(rows, "disks", "apps"));
+  assert.ok(!followsOrder(rows, "disks", "keys"));
+});
+
+Deno.test("a feature imports only the features below it", async () => {
+  const rows = featureRows();
+  const names = FEATURES.map(({ name }) => name);
+  const listed = rows.flatMap(({ features }) => features).filter((name) => names.includes(name));
+  assert.deepEqual(listed.sort(), names.toSorted(), "the table of src/README.md");
+  const isOfFeature = (path: string) =>
+    inside(path, "src/features") && names.includes(featureOf(path));
+  const wrong: string[] = [];
+  for (const file of (await sourceFiles(["src/features"])).filter(isOfFeature)) {
+    if (file.endsWith("_test.ts")) continue;
+    for (const target of (await importedFiles(file)).filter(isOfFeature)) {
+      if (followsOrder(rows, featureOf(file), featureOf(target))) continue;
+      wrong.push(`${file}: imports ${target}`);
+    }
+  }
+  assert.deepEqual(wrong, []);
 });
 
 /** Types cannot show this: `declare module` makes a feature's names known everywhere. */
