@@ -47,6 +47,17 @@ To keep an app ready on another machine: fleet stack standby shop
   assert.deepEqual(JSON.parse((await status(STATUS, ["--json"])).out), STATUS);
 });
 
+Deno.test("the JSON says why a standby is prevented", async () => {
+  const Standby = { State: "prevented", Reasons: [{ Kind: "old-node", Node: "h2" }] } as const;
+  const { out } = await status({ ...STATUS, Apps: [{ ...SHOP, Standby }] }, ["--json"]);
+  assert.deepEqual(JSON.parse(out).Apps[0].Standby.Reasons, [{
+    Kind: "old-node",
+    Node: "h2",
+    Sentence: "h2 has another version of fleet",
+    WayOut: "fleet upgrade --all",
+  }]);
+});
+
 Deno.test("neither a pipe nor a terminal gets a line about the only machine", async () => {
   const IfMachineDies = [
     { Machine: "h1", Kind: "stays-down", Obstacle: { Kind: "only-machine" } },

@@ -1,6 +1,8 @@
 /** The public answer of `GET /fleet/status`, which `fleet status --json` prints. */
 import type { AppState } from "@/src/model/app_verdict.ts";
 import { type PublicStep, publicStep } from "@/src/model/public_problems.ts";
+import type { StandbyObstacle } from "@/src/model/stacks/standby_state.ts";
+import { obstacleWords } from "@/src/model/stacks/standby_words.ts";
 import type { AppStatus, ClusterStatus } from "./app_status.model.ts";
 import { type PublicOutlook, publicOutlook } from "./public_outlook.model.ts";
 
@@ -61,6 +63,26 @@ interface PublicStandby {
   readonly CopiedAt?: string | undefined;
   readonly Missing?: readonly string[] | undefined;
   readonly Failover?: { readonly Kind: "automatic" | "by-command" | "only-manager" } | undefined;
+  readonly Reasons?: readonly PublicReason[] | undefined;
+}
+
+/** What prevents a standby. Its `Kind` says which of the other fields it has. */
+interface ReasonFacts {
+  readonly Kind: string;
+  readonly Node?: string | undefined;
+  readonly Nodes?: readonly string[] | undefined;
+  readonly App?: string | undefined;
+  readonly Service?: string | undefined;
+  readonly Container?: string | undefined;
+  /** A volume or folder of the app. */
+  readonly Name?: string | undefined;
+  readonly Path?: string | undefined;
+  readonly Problem?: string | undefined;
+}
+
+interface PublicReason extends ReasonFacts {
+  readonly Sentence: string;
+  readonly WayOut: string;
 }
 
 interface PublicCrowding {
@@ -91,7 +113,7 @@ function publicApp(app: AppStatus): PublicApp {
     Home: app.Home && publicHome(app.Home),
     Address: app.Address,
     Backup: publicBackup(app.Backup),
-    Standby: publicStandby(app.Standby),
+    Standby: publicStandby(app),
     HasUnprotectedData: app.HasUnprotectedData,
     IfMachineDies: app.IfMachineDies.map(publicOutlook),
     Crowded: app.Crowded.map(({ Service, Replicas, Machine }) => ({ Service, Replicas, Machine })),
@@ -106,6 +128,17 @@ function publicBackup({ Kind, At, HasFailedSince }: PublicBackup): PublicBackup 
   return { Kind, At, HasFailedSince };
 }
 
-function publicStandby({ State, Node, CopiedAt, Missing, Failover }: PublicStandby): PublicStandby {
+function publicStandby({ Name, Standby }: AppStatus): PublicStandby {
+  if (Standby.State === "prevented") {
+    const Reasons = Standby.Reasons.map((obstacle) => publicReason(Name, obstacle));
+    return { State: Standby.State, Reasons };
+  }
+  const { State, Node, CopiedAt, Missing, Failover }: PublicStandby = Standby;
   return { State, Node, CopiedAt, Missing, Failover: Failover && { Kind: Failover.Kind } };
+}
+
+function publicReason(app: string, obstacle: StandbyObstacle): PublicReason {
+  const { Kind, Node, Nodes, App, Service, Container, Name, Path, Problem }: ReasonFacts = obstacle;
+  const { Sentence, WayOut } = obstacleWords(app, obstacle);
+  return { Kind, Node, Nodes, App, Service, Container, Name, Path, Problem, Sentence, WayOut };
 }
