@@ -5,7 +5,9 @@ import { rolesOf } from "@/src/core/pki/route_roles.ts";
 import { decodeFromNode } from "@/src/model/calls/from_agent.ts";
 import { obj, opt, str } from "@/src/model/json.ts";
 import type { RouteTable } from "@/src/model/calls/rpc.ts";
-import { hasOtherVersion } from "@/src/model/upgrade/gate.ts";
+import { FORMAT } from "@/src/model/upgrade/format.ts";
+import { accountForNode } from "@/src/model/upgrade/gate.ts";
+import { accountSupport } from "@/src/model/upgrade/levels.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Manager } from "@/src/roles/manager/manager.ts";
 import { NO_ACCOUNTS, storedAddresses } from "@/src/roles/node/identity.ts";
@@ -128,7 +130,8 @@ export class Accounts {
     try {
       const addresses = storedAddresses(identity);
       const limits = { signal: late.signal };
-      const answer = await callLeader(dialer, addresses, "accounts.find", proof, limits) as Answer;
+      const body = { ...proof, ...accountSupport(FORMAT) };
+      const answer = await callLeader(dialer, addresses, "accounts.find", body, limits) as Answer;
       this.#remember(identity.nodeId, answer.some);
       return answer;
     } finally {
@@ -171,10 +174,7 @@ export function registerAccountRoute(
     const proof = token === undefined ? { name: name ?? "" } : { token };
     const { store } = manager();
     const { found, some } = answerTo(store, proof, clock.now());
-    // The worker hides the other apps, and one of another version may not. An error would not do,
-    // because a worker takes it for a lost manager, and then serves a certificate as a viewer's.
     const worker = "nodeId" in peer ? store.get("node", peer.nodeId) : undefined;
-    const isRefused = found?.person.hideOthers && hasOtherVersion(worker);
-    return Promise.resolve({ found: isRefused ? { ...found, disabled: true } : found, some });
+    return Promise.resolve({ found: found && accountForNode(worker, found), some });
   });
 }

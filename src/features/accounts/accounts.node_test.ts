@@ -1,4 +1,6 @@
 import assert from "node:assert/strict";
+import { clientOfCertificate } from "@/src/api/access/identify.ts";
+import type { Backend } from "@/src/api/backend.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import type { RouteTable, RpcCaller, RpcDialer } from "@/src/model/calls/rpc.ts";
 import { ManualClock } from "@/tests/support/manual_clock.ts";
@@ -20,12 +22,15 @@ function worker() {
     remove: (name: string) => void stored.delete(name),
   };
   const state = { some: false, reachable: true, silent: false, asked: 0 };
-  const call = (route: string) =>
-    Promise.resolve(
+  const bodies: unknown[] = [];
+  const call = (route: string, body: unknown) => {
+    if (route === "accounts.find") bodies.push(body);
+    return Promise.resolve(
       route === "cluster.leader"
         ? { nodeId: "m1", addr: "10.0.0.1:2377" }
         : { found: null, some: state.some, asked: ++state.asked },
     );
+  };
   const dialer: RpcDialer = {
     connect: (_address, { signal } = {}) => {
       if (state.silent) {
@@ -39,7 +44,7 @@ function worker() {
   };
   const identity = { nodeId: "w1", managers: [{ addr: "10.0.0.1:2377" }] };
   const running = { manager: undefined, dialer, identity } as unknown as Running;
-  return { clock, state, accounts: () => new Accounts(() => running, clock, files) };
+  return { clock, state, bodies, accounts: () => new Accounts(() => running, clock, files) };
 }
 
 Deno.test("a worker asks the managers once for many requests of a client", async () => {
@@ -84,7 +89,13 @@ Deno.test("without managers, a worker refuses only if somebody had an account, a
   await late;
 });
 
-Deno.test("a worker of another version learns that a limited account is disabled", async () => {
+Deno.test("a worker says that it can hide apps, or a leader of 0.7.0 refuses limited accounts", async () => {
+  const { bodies, accounts } = worker();
+  await accounts().find({ name: "tom" });
+  assert.deepEqual(bodies, [{ name: "tom", level: FORMAT }]);
+});
+
+Deno.test("a worker of another version refuses a limited account, and gives the reason", async () => {
   const { root, store } = await world();
   await root("POST", "/fleet/users", { Name: "tom", Stacks: ["blog"], HideOthers: true });
   let find = (_body: object, _context: object) => Promise.resolve({ found: {} as FoundPerson });
@@ -104,4 +115,10 @@ Deno.test("a worker of another version learns that a limited account is disabled
   assert.equal(await isDisabled("tom", "other"), true);
   assert.equal(await isDisabled("tom", "same"), false);
   assert.equal(await isDisabled("viewer", "other"), false);
+  const { found } = await find({ name: "tom" }, { peer: { nodeId: "other" } });
+  const backend = { findPerson: () => Promise.resolve(found) } as unknown as Backend;
+  await assert.rejects(clientOfCertificate(backend, "tom"), {
+    message:
+      "the account tom is limited to some apps, so until this node is upgraded (fleet upgrade --all), its access here is disabled",
+  });
 });

@@ -3,6 +3,7 @@
  * upgrade. `DESIGN.md` names the places that ask it.
  */
 import { FleetError } from "../../base/errors.ts";
+import type { FoundPerson } from "../access/person.ts";
 import { managersOf, mayManage } from "../nodes/managers.ts";
 import { type Node, nodeName } from "../nodes/node.ts";
 import { clusterOf, type View } from "../view.ts";
@@ -39,6 +40,19 @@ export function checkCallPasses(
 ): void {
   const node = view.get("node", nodeId);
   if (node && !mayCall(node, path.split("?")[0]!)) throw upgradeRefusal(node, "this work");
+}
+
+/**
+ * The account as a worker gets it. A worker of another version may show a limited account the other
+ * apps, so it must refuse that account. 0.7.0 takes an error for a lost manager, and then admits a
+ * viewer. Its only refusal is "the account NAME is disabled", so the name carries the reason.
+ */
+export function accountForNode(node: Node | undefined, found: FoundPerson): FoundPerson {
+  const { person, disabled } = found;
+  if (disabled || !person.hideOthers || !hasOtherVersion(node)) return found;
+  const name =
+    `${person.name} is limited to some apps, so until this node is upgraded (${UPGRADE_COMMAND}), its access here`;
+  return { ...found, person: { ...person, name }, disabled: true };
 }
 
 /**

@@ -48,3 +48,6 @@ export const SESSION_FLAGS = { countsRestarts: true, answersStops: true } as con
 
 /** A leader of 0.7.0 gives a lease only to a node with this in its `Description.Volumes`. */
 export const VOLUME_SUPPORT = { Level: 2 } as const;
+
+/** Without this in a worker's search for an account, a leader of 0.7.0 refuses limited accounts. */
+export const accountSupport = (format: number): { readonly level: number } => ({ level: format });
