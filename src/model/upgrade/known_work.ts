@@ -4,6 +4,7 @@ import type { Node } from "../nodes/node.ts";
 import type { Task } from "../tasks/task.ts";
 import { compareStates } from "../tasks/task_state.ts";
 import type { View } from "../view.ts";
+import { formatOf } from "./format.ts";
 import { hasOtherVersion } from "./gate.ts";
 
 type Spec = Task["Spec"] | undefined;
@@ -26,3 +27,7 @@ export function hasRunBefore(view: View, task: Task, nodeId: string): boolean {
  */
 export const knowsPublishing = (node: Node): boolean =>
   !hasOtherVersion(node) || node.Description?.Overlay?.OwnAddrs !== undefined;
+
+/** Whether the node's proxy obeys the allowed addresses of a domain. Up to 0.2.0, it admits everybody. */
+export const knowsAllowedAddresses = (node: Node | undefined): boolean =>
+  !node || !hasOtherVersion(node) || formatOf(node) >= 3;

@@ -5,7 +5,8 @@ import type { Assignment, WebAssignment } from "@/src/model/calls/session.ts";
 import { listDomains } from "../model/listed_domain.ts";
 import { isLocalName } from "../model/local_names.ts";
 import { prefixesOf } from "./local_networks.ts";
-import { addWeb, webReach } from "./web_assignments.ts";
+import { addWeb, wantedWeb, webReach } from "./web_assignments.ts";
+import { levelsFor } from "@/src/model/upgrade/levels.ts";
 import { migrate } from "@/tests/support/migration.ts";
 
 const TaskTemplate = { ContainerSpec: { Image: "app:1" } };
@@ -85,6 +86,34 @@ Deno.test("proxies get the addresses and IPv6 homes of live nodes, and no public
   cluster.setNodeState("w", "unknown");
   cluster.setNodeState("w", "down");
   assert.deepEqual([web().prefixes, reached], [[], ["m", "m"]]);
+});
+
+Deno.test("a proxy that ignores allow= gets no task behind such a domain", () => {
+  const cluster = world();
+  create(
+    cluster,
+    spec("a", "a.org,http-only a.org/admin,http-only,allow=10.0.0.1 a.lan,http-only"),
+  );
+  cluster.settle();
+  const reached: string[] = [];
+  cluster.store.onApply((all) =>
+    reached.push(...all.flatMap((one) => webReach(cluster.store, one)))
+  );
+  const servedBy = (format: number): string[] => {
+    cluster.write((tx) => {
+      const node = tx.get("node", "m")!;
+      const Description = { ...node.Description, Levels: levelsFor(format) };
+      tx.update("node", { ...node, Description });
+    });
+    const { sites } = wantedWeb(cluster.store, "m")!;
+    // Without its site, `a.org` would serve the path.
+    assert.equal(sites.length, 3);
+    return sites.filter(({ serviceId }) => cluster.store.get("service", serviceId))
+      .map(({ Host, Path = "" }) => Host + Path).sort();
+  };
+  assert.deepEqual(servedBy(2), ["a.org"]);
+  assert.deepEqual(servedBy(3), ["a.lan", "a.org", "a.org/admin"]);
+  assert.deepEqual(reached, ["m", "m"]);
 });
 
 Deno.test("a list of all addresses opens a name as allow=everybody does", () => {

@@ -17,6 +17,7 @@ import { type ExposedService, isPublicNode } from "@/src/model/ports/exposure.ts
 import { isLocalAt } from "../model/public_nodes.ts";
 import { accessOf } from "../model/local_names.ts";
 import { domainOfDashboard, domainsByService } from "../model/served_domains.ts";
+import { knowsAllowedAddresses } from "@/src/model/upgrade/known_work.ts";
 import { nodesThatBlock } from "@/src/model/relations.ts";
 import { blockedSubnets, changesGuards } from "./carried_rules.ts";
 import { mergedPrefixes, prefixesOf } from "./local_networks.ts";
@@ -31,6 +32,7 @@ interface Shared {
 /** What makes the assignments of one node differ from those of another. */
 interface Audience {
   readonly hasDashboard: boolean;
+  readonly obeysAllow: boolean;
   /** The node, if it has a public address. */
   readonly publicNode: Node | undefined;
   /** The node, if the firewall of some node blocks clients. */
@@ -39,6 +41,8 @@ interface Audience {
 
 /** Stands for a service's name in the dashboard's site. */
 export const DASHBOARD_SERVICE = "dashboard";
+
+const NO_SERVICE = "none";
 
 const cache = new WeakMap<View, Shared>();
 
@@ -64,9 +68,10 @@ export function addWeb(
   const hasDashboard = node?.Role === "manager" && dashboardOf(view)?.Domain !== undefined;
   const publicNode = node && isPublicNode(node) ? node : undefined;
   const entry = [...nodesThatBlock(view)].length > 0 ? node : undefined;
-  const key = `${hasDashboard} ${(publicNode ?? entry)?.ID}`;
+  const obeysAllow = knowsAllowedAddresses(node);
+  const key = `${hasDashboard} ${obeysAllow} ${(publicNode ?? entry)?.ID}`;
   const assignments = known.assignments.get(key) ??
-    webAssignments(view, proxy, { hasDashboard, publicNode, entry });
+    webAssignments(view, proxy, { hasDashboard, obeysAllow, publicNode, entry });
   known.assignments.set(key, assignments);
   for (const item of assignments) set.set(`${item.kind}/${item.id}`, item);
 }
@@ -87,9 +92,14 @@ export function webReach(view: View, change: Applied): string[] {
 }
 
 function changesWeb({ table, object, previous }: Applied): boolean {
-  if (table === "node") return !isSameJson(prefixesOf(object), prefixesOf(previous));
-  return table === "certificate" || table === "protection";
+  if (table !== "node") return table === "certificate" || table === "protection";
+  return !isSameJson(prefixesOf(object), prefixesOf(previous)) ||
+    knowsAllowedAddresses(object) !== knowsAllowedAddresses(previous);
 }
+
+/** The site of no service, so it has no task. Without the site, a wider one would serve its pages. */
+const closedIfRestricted = (site: WebSite): WebSite =>
+  site.Allow ? { ...site, serviceId: NO_SERVICE } : site;
 
 /** Replaces the word `local`, which a proxy does not read. `prefixes` has the rest of it. */
 function spelledOut(site: WebSite): WebSite {
@@ -112,7 +122,7 @@ const changesGateways = ({ table, object, previous }: Applied): boolean =>
   table === "network" || (table === "task" && !object.Publishing !== !previous?.Publishing);
 
 function webAssignments(view: View, proxy: string, audience: Audience): Assignment[] {
-  const { hasDashboard } = audience;
+  const { hasDashboard, obeysAllow } = audience;
   const { Web = {} } = clusterOf(view) ?? {};
   const account = Web.Accounts?.find(({ Authority }) => Authority === authorityOf(Web));
   const sites = [
@@ -123,7 +133,7 @@ function webAssignments(view: View, proxy: string, audience: Audience): Assignme
     mergedPrefixes([...view.all("node")].map(prefixesOf));
   const web: WebAssignment = {
     proxy,
-    sites: sites.map(spelledOut),
+    sites: sites.map(obeysAllow ? spelledOut : closedIfRestricted),
     ...(prefixes && { prefixes }),
     ...(sites.some(({ Allow }) => Allow) && {
       mesh: [...view.all("network")].filter(({ Spec }) => Spec.Ingress).map(subnetOf).filter(
@@ -187,7 +197,7 @@ function sitesOf(view: View, audience: Audience): WebSite[] {
       ...siteOf(view, audience, service, domain),
       serviceId: service.ID,
       service: service.Spec.Name ?? service.ID,
-      ...(isClosed(service) && { serviceId: "none", isClosed: true as const }),
+      ...(isClosed(service) && { serviceId: NO_SERVICE, isClosed: true as const }),
     }))
   );
 }
