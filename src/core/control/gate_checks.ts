@@ -65,7 +65,9 @@ function checkTasksSpared(tx: Transaction, before: View): void {
     for (const task of tx.tasksOfService(ID)) {
       const node = tx.get("node", task.NodeID ?? "");
       if (!node || !hasOtherVersion(node) || node.Status.State === "down") continue;
-      if (isTerminal(task.DesiredState) || isSameWork(task.Spec, Spec.TaskTemplate)) continue;
+      // The node goes by the spec that it has got, even if the transaction changes the task's.
+      const known = (before.get("task", task.ID) ?? task).Spec;
+      if (isTerminal(task.DesiredState) || isSameWork(known, Spec.TaskTemplate)) continue;
       throw upgradeRefusal(node, `a change of ${Spec.Name}`);
     }
   }

@@ -10,6 +10,7 @@ import type { Restarts } from "./restarts.ts";
 import type { DownTask } from "./stopped_task.ts";
 import { isLaterLife } from "../../model/containers/kept_containers.ts";
 import { barsStarts } from "../../model/containers/engine_stop.ts";
+import { dataNames } from "../../model/data/task_data.ts";
 import { timeText } from "../../model/meta.ts";
 
 /** Pause before a failed step is repeated. */
@@ -21,6 +22,7 @@ const RETRY_MS = 1_000;
 const LAST_REMOVAL_RETRY_MS = 30_000;
 /** The reasons for aborting a step. All tasks share them, because a new stack trace is costly. */
 const MUST_STOP = new DOMException("the task must stop", "AbortError");
+const HAS_NEW_DATA = new DOMException("the task has new data", "AbortError");
 const AGENT_STOPS = new DOMException("the agent stops", "AbortError");
 
 export interface TaskManagerOptions extends Runtime {
@@ -81,18 +83,30 @@ export class TaskManager {
   }
 
   /**
-   * Accepts a newer version of the task; only its desired state, restart policy and life matter here.
-   * The current step is aborted only if the task must stop. Permission to start, for example, does
-   * not interrupt the task's preparation.
+   * Accepts a newer version of the task; only its desired state, restart policy, life and data matter
+   * here. The current step is aborted only if the task must stop or has new data. Permission to
+   * start, for example, does not interrupt the task's preparation.
    */
   update(task: Task): void {
     // A stop begins again with another grace period.
     const wasStopping = this.#shallStop &&
       (task.StopGrace ?? this.#task.StopGrace)?.Ms === this.#task.StopGrace?.Ms;
+    const knownData = dataNames(this.#task);
     this.#task = task;
     this.#changed = true;
     if (this.#shallStop && !wasStopping) this.#interrupt.abort(MUST_STOP);
+    const hasNewData = dataNames(task).some((name) => !knownData.includes(name));
+    if (hasNewData && !this.#isRevived) this.#adoptAgain();
     this.#wake();
+  }
+
+  /**
+   * The leader has named a volume that the container has already. A new controller guards and keeps
+   * that volume, and takes the container over as after a restart of the agent.
+   */
+  #adoptAgain(): void {
+    this.#controller = this.#options.controllerOf(this.#task, this.#status);
+    this.#interrupt.abort(HAS_NEW_DATA);
   }
 
   /** Stops managing the task; its container keeps running. */

@@ -84,6 +84,25 @@ Deno.test("a task runs, is stopped and is removed", async () => {
   await bench.worker.close();
 });
 
+Deno.test("a running task that gets the name of a volume goes on, and its removal knows the name", async () => {
+  const bench = new Bench();
+  const removed: Task[] = [];
+  const make = bench.executor.controller.bind(bench.executor);
+  bench.executor.controller = (task) => {
+    const controller = make(task);
+    controller.remove = () => Promise.resolve(void removed.push(task));
+    return controller;
+  };
+  await bench.assign([makeTask("t1")]);
+  const Mounts = [{ Type: "volume", Source: "rows", Target: "/data" } as const];
+  await bench.assign([makeTask("t1", { Spec: { ContainerSpec: { Mounts } } })]);
+  assert.deepEqual(bench.states(), { t1: "running" });
+  assert.equal(bench.executor.programs.get("t1")?.starts, 1);
+  await bench.assign([]);
+  assert.deepEqual(removed.map(({ Spec }) => Spec.ContainerSpec?.Mounts), [Mounts]);
+  await bench.worker.close();
+});
+
 Deno.test("the container of a task is known before its health check has passed", async () => {
   const bench = new Bench();
   const healthy = Promise.withResolvers<void>();

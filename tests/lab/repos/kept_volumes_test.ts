@@ -30,6 +30,9 @@ Deno.test("an app keeps its own volumes", async (t) => {
       assert.equal(code, 0, stderr);
     });
     const { folder } = server;
+    const startOfOlder = () =>
+      sh("docker inspect -f '{{.Id}} {{.State.StartedAt}}' $(docker ps -qf name=older_db)", "h2");
+    let olderStart = "";
     try {
       await t.step("a push keeps an image's volume, also one from Swarm's rules", async () => {
         for (const host of ["h1", "h2"]) {
@@ -43,6 +46,7 @@ Deno.test("an app keeps its own volumes", async (t) => {
         // 0.7.0 has left an app from Git like this. A later step checks it.
         await sh(`fleet stack deploy -c ${folder}/old.yaml older`);
         await inside("older_db.1", "echo older >/v/rows");
+        olderStart = await startOfOlder();
         await sh("fleet service update --label-add io.fleet.repo=gone older_db");
         const [TWO, ALL] = ["deploy: {replicas: 2}", "deploy: {mode: global}"];
         for (const [name, keys] of Object.entries({ two: TWO, all: ALL })) {
@@ -77,10 +81,16 @@ Deno.test("an app keeps its own volumes", async (t) => {
         await sh("fleet repo rm home; fleet stack rm --yes old new two all");
       });
 
-      await t.step("an app from Git keeps its volume without a commit", async () => {
+      await t.step("an app from Git keeps its volume without a commit or a restart", async () => {
         const isKept = async () => /[0-9a-f]{64} +h2 .*older_db/.test(await sh("fleet volume ls"));
         await until("the volume is the app's data", isKept, 90_000, 1_000);
-        await sh("fleet service update --force older_db");
+        assert.equal(await startOfOlder(), olderStart);
+        // The first container's removal would take an anonymous volume along.
+        await sh("fleet service scale older_db=0");
+        const isGone = async () => await sh("docker ps -aqf name=older_db", "h2") === "";
+        await until("its container is gone", isGone);
+        await sh("docker volume prune -f", "h2");
+        await sh("fleet service scale older_db=1");
         assert.equal(await inside("older_db.1", "cat /v/rows"), "older\n");
         await sh("fleet stack rm --yes older");
       });

@@ -3,14 +3,24 @@ import assert from "node:assert/strict";
 import { FleetError } from "@/src/base/errors.ts";
 import { answerConnection, readAnswer } from "@/src/base/http/answer.ts";
 import { hasVolume } from "@/src/core/access/added_volumes.ts";
-import { hasOldSpec } from "@/src/core/orchestrator/dirty.ts";
+import { throughGate } from "@/src/core/control/gate_checks.ts";
+import { placeOfSlot } from "@/src/core/data/location/places.ts";
+import { hasOldSpec, isDirty } from "@/src/core/orchestrator/dirty.ts";
 import { newTask } from "@/src/core/orchestrator/new_task.ts";
 import { followsCompose } from "@/src/model/stacks/compose_labels.ts";
 import { silentLogger } from "@/src/base/log.ts";
 import { LooseVolumeCheck } from "@/src/features/stacks/data/keep_volumes.leader.ts";
+import { keepVolumes } from "@/src/features/stacks/data/core/keep_volumes.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import { dataNames } from "@/src/model/data/task_data.ts";
+import { mountsOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { FORMAT } from "@/src/model/upgrade/format.ts";
+import { levelsFor } from "@/src/model/upgrade/levels.ts";
+import { migrate } from "../../support/migration.ts";
 import { REPO_LABEL } from "@/src/model/stacks/repo_names.ts";
 import { ManualClock } from "../../support/manual_clock.ts";
-import { World } from "./world.ts";
+import { type Files, World } from "./world.ts";
 
 const PG = "/var/lib/pg";
 const RANDOM_NAME = "ab".repeat(32);
@@ -23,11 +33,38 @@ async function withLooseVolume(): Promise<World> {
   const world = new World();
   world.write(project(1));
   await world.fleet("stack deploy shop");
+  return withContainer(world);
+}
+
+/** The same app, as Git has deployed it without naming the volume. */
+async function fromGitWithLooseVolume(files: Files): Promise<World> {
+  const world = new World();
+  await world.commit(files);
+  world.change((tx) => {
+    const service = tx.byName("service", "shop_db")!;
+    const Spec = withoutMounts(service.Spec);
+    tx.update("service", { ...service, Spec, PreviousSpec: Spec });
+    tx.update("stack", { ...tx.get("stack", "shop")!, Data: [] });
+  });
+  return withContainer(world);
+}
+
+function withoutMounts({ TaskTemplate: task, ...spec }: ServiceSpec): ServiceSpec {
+  const { Mounts: _, ...ContainerSpec } = task!.ContainerSpec!;
+  return { ...spec, TaskTemplate: { ...task, ContainerSpec } };
+}
+
+function withContainer(world: World): World {
   assert.equal(world.mount("db", PG), undefined);
   world.change((tx) => {
     const situation = { view: tx, nowMs: tx.nowMs, newId: () => "task1" };
     const Status = { State: "running", ContainerStatus: { ContainerID: "c1" } } as const;
-    const task = newTask(situation, world.services()[0]!, { slot: 1, nodeId: "node1" }, { Status });
+    const task = newTask(
+      situation,
+      tx.byName("service", "shop_db")!,
+      { slot: 1, nodeId: "node1" },
+      { Status },
+    );
     tx.create("task", task);
   });
   const { exchange } = world.backend;
@@ -50,6 +87,14 @@ function checkOf(world: World): LooseVolumeCheck {
     askTask: async (taskId, path) =>
       readAnswer(await world.backend.exchange({ taskId, path } as never, signal), signal),
   }, signal);
+}
+
+/** The volumes of each task, which must all go on running. */
+function volumesOfTasks({ store }: World): string[][] {
+  const service = store.byName("service", "shop_db")!;
+  const tasks = [...store.tasksOfService(service.ID)];
+  assert.deepEqual(tasks.filter((task) => isDirty(service, task, store.get("node", "node1"))), []);
+  return tasks.map((task) => dataNames(task).toSorted());
 }
 
 Deno.test("a new app from Git gets Compose's rules, and keeps its volumes under Swarm's too", async () => {
@@ -100,6 +145,70 @@ Deno.test("an app that Git has deployed earlier keeps its volume without a commi
   assert.equal(world.store.count("edit"), 0);
   world.change((tx) => tx.remove("task", "task1"));
   await world.commit(project(2));
+  assert.equal(world.mount("db", PG)?.Source, RANDOM_NAME);
+});
+
+const UNDER_SWARM = "x-fleet-rules: swarm";
+
+Deno.test("a container's volume becomes its app's data without a restart", async () => {
+  await using world = await fromGitWithLooseVolume(project(1, UNDER_SWARM));
+  await checkOf(world).run();
+  assert.deepEqual(volumesOfTasks(world), [[RANDOM_NAME]]);
+  assert.equal(placeOfSlot(world.store.get("volume", RANDOM_NAME), "shop_db.1")?.NodeID, "node1");
+  // A rollback keeps it too.
+  assert.equal(mountsOf(world.services()[0]!.PreviousSpec!)[0]?.Source, RANDOM_NAME);
+});
+
+Deno.test("a waiting task is made anew with the volumes, and a starting one is awaited", async () => {
+  await using world = await fromGitWithLooseVolume(project(1, UNDER_SWARM));
+  const setSecond = (State: "starting" | "pending") =>
+    world.change((tx) => {
+      if (tx.get("task", "task2")) tx.remove("task", "task2");
+      tx.create("task", { ...tx.get("task", "task1")!, ID: "task2", Slot: 2, Status: { State } });
+    });
+  const check = checkOf(world);
+  setSecond("starting");
+  await check.run();
+  assert.deepEqual(volumesOfTasks(world), [[], []]);
+  setSecond("pending");
+  await check.run();
+  assert.deepEqual(volumesOfTasks(world), [[RANDOM_NAME]]);
+});
+
+Deno.test("a node of another version keeps its task as it is", async () => {
+  await using world = await fromGitWithLooseVolume(project(1, UNDER_SWARM));
+  migrate({ store: world.store, write: (run) => world.change(run) });
+  world.change((tx) => {
+    const Description = { Hostname: "w1", Levels: levelsFor(FORMAT - 1) };
+    const worker = { ID: "w1", Spec: {}, Role: "worker", Status: { State: "ready" } } as const;
+    tx.create("node", { ...worker, Description });
+    tx.update("task", { ...tx.get("task", "task1")!, NodeID: "w1" });
+  });
+  const call = { id: world.services()[0]!.ID, taskIds: ["task1"], volumes: { [PG]: RANDOM_NAME } };
+  const keep = () =>
+    world.change((tx) => {
+      const run = () => keepVolumes({ tx, nowMs: tx.nowMs } as ControlContext, call);
+      return throughGate({ tx, before: world.store }, "stack.keep-volumes", run);
+    });
+  assert.throws(keep, /node w1 has a version of fleet that is too old/);
+});
+
+Deno.test("an untouched app from Git matches its files before its volume has a name", async () => {
+  const files = project(1, UNDER_SWARM);
+  await using world = await fromGitWithLooseVolume(files);
+  const before = world.services();
+  await world.commit(files);
+  assert.deepEqual(world.services(), before);
+});
+
+Deno.test("a push that only restarts a service keeps its volume", async () => {
+  const files = (value: number) => ({
+    "compose.yaml": `services:
+  cache: {image: "nginx", environment: {A: "${value}"}}
+  db: {image: "postgres:17", depends_on: {cache: {condition: service_started, restart: true}}}`,
+  });
+  await using world = await fromGitWithLooseVolume(files(1));
+  await world.commit(files(2));
   assert.equal(world.mount("db", PG)?.Source, RANDOM_NAME);
 });
 
@@ -174,10 +283,11 @@ for (const [deploy, places] of Object.entries(PLACES)) {
     assert.ok(sources(world).flat().every((name) => name!.startsWith("shop_db.")));
   });
 
-  Deno.test(`a service with ${deploy} keeps them without a deployment`, async () => {
+  Deno.test(`a service with ${deploy} keeps them without a deployment or a restart`, async () => {
     await using world = await withLooseVolumes();
     await checkOf(world).run();
     assert.deepEqual(sources(world), present);
+    assert.deepEqual(volumesOfTasks(world), present);
     const service = world.services()[0]!;
     assert.ok(
       nextTasks(world).every((task) =>

@@ -28,10 +28,7 @@ export async function keepLooseVolumes(leader: Parts, signal: AbortSignal): Prom
 export class LooseVolumeCheck {
   readonly #leader: Parts;
   readonly #signal: AbortSignal;
-  /**
-   * By a service's id, the image for which its containers were examined. So a service is updated only
-   * once, even if that update is rolled back. An entry goes with its service.
-   */
+  /** By a service's id, the image for which its containers were examined. Removed with the service. */
   readonly #examined = new Map<string, string | undefined>();
 
   constructor(leader: Parts, signal: AbortSignal) {

@@ -2,11 +2,13 @@
  * Gives anonymous volumes lasting names, so that they outlive a task as under Docker Compose. This
  * includes the volumes that an image declares.
  */
+import { isSameJson } from "@/src/base/same_json.ts";
 import { mapValues } from "@/src/base/records.ts";
 import {
   getsNewContainers,
   type ObservedStack,
   type ServicePlan,
+  withSpec,
 } from "@/src/core/stack/plan/plan.ts";
 import {
   hasOneReplica,
@@ -65,6 +67,29 @@ export function withNamedVolumes(service: ServicePlan, options: VolumeNaming): S
 function getsNames(service: ServicePlan): boolean {
   if (!keepsAnonymousVolumes(service.spec)) return false;
   return hasOneReplica(service.spec) || getsNewContainers(service);
+}
+
+/**
+ * Takes back the names of a container's `loose` volumes if they are the only reason to replace it.
+ * `keep_volumes.leader.ts` stores these names without a restart.
+ */
+export function withoutMereNames(
+  service: ServicePlan,
+  loose: VolumesByPath,
+  observed: ObservedStack,
+): ServicePlan {
+  const running = service.current?.Spec;
+  if (!running || !keepsAnonymousVolumes(running) || Object.keys(loose).length === 0) {
+    return service;
+  }
+  const kept = withVolumes(running, { ...keptVolumes(running), ...loose });
+  const byPath = (spec: ServiceSpec) => Object.groupBy(mountsOf(spec), pathOf);
+  if (!isSameJson({ ...byPath(kept) }, { ...byPath(service.spec) })) return service;
+  const task = service.spec.TaskTemplate;
+  const ContainerSpec = { ...task?.ContainerSpec, Mounts: mountsOf(running) };
+  const spec = { ...service.spec, TaskTemplate: { ...task, ContainerSpec } };
+  const spared = withSpec(service, spec, observed);
+  return getsNewContainers(spared) ? service : spared;
 }
 
 /**

@@ -22,6 +22,8 @@ import type { Replica } from "@/src/model/data/replica_volumes.ts";
 import { isAnonymous } from "@/src/model/data/volume.ts";
 import { runsAtMostOnce } from "@/src/model/tasks/task_endings.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
+import { isOnNode } from "@/src/model/tasks/task_transitions.ts";
+import { compareStates } from "@/src/model/tasks/task_state.ts";
 import type { View } from "@/src/model/view.ts";
 
 /** The part of the engine's description of a container that lists its mounts. */
@@ -31,7 +33,7 @@ export interface Inspection {
 
 export const MAX_INSPECTION_BYTES = 4 * 1024 * 1024;
 
-const replicaOf = ({ Slot, NodeID }: Task): Replica => Slot ?? NodeID!;
+export const replicaOf = ({ Slot, NodeID }: Task): Replica => Slot ?? NodeID!;
 
 export function looseVolumes(task: Task, { Mounts }: Inspection): VolumesByPath {
   const inSpec = new Set(task.Spec.ContainerSpec?.Mounts?.map(({ Source }) => Source));
@@ -85,12 +87,27 @@ function mayHaveLooseVolumes(service: ServicePlan, imagePaths: readonly string[]
 const borrowsVolumes = ({ TaskTemplate }: ServiceSpec): boolean =>
   sharesOf(TaskTemplate?.ContainerSpec).some(({ key }) => key === "volumes_from");
 
-/** The service's running tasks, if they may restart so that their loose volumes get into the spec. */
+const isWanted = ({ DesiredState }: Task): boolean => compareStates(DesiredState, "running") <= 0;
+
+export const awaitsNode = (task: Task): boolean =>
+  isWanted(task) && compareStates(task.Status.State, "assigned") < 0;
+
+/** Whether the task has or gets a container that runs, or that can run again. */
+function holdsContainer(task: Task): boolean {
+  if (task.Kept) return task.DesiredState !== "remove";
+  return isWanted(task) && isOnNode(task.Status.State);
+}
+
+/**
+ * The tasks whose loose volumes may get into the spec now. Empty unless all of the service's
+ * containers run, because a container that is left out would lose its volumes later.
+ */
 export function tasksToKeepVolumesOf(view: View, { ID, Spec, OneOff }: Service): Task[] {
   if (OneOff || !keepsAnonymousVolumes(Spec) || !runsForever(Spec)) return [];
   if (borrowsVolumes(Spec) || runsAtMostOnce(Spec)) return [];
-  const tasks = [...view.tasksOfService(ID)]
-    .filter((task) => task.DesiredState === "running" && isRunning(task));
+  const tasks = [...view.tasksOfService(ID)].filter(holdsContainer);
+  const runs = (task: Task): boolean =>
+    task.DesiredState === "running" && isRunning(task) && isReady(view, task.NodeID!);
   const hasOnePerReplica = new Set(tasks.map(replicaOf)).size === tasks.length;
-  return hasOnePerReplica && tasks.every(({ NodeID }) => isReady(view, NodeID!)) ? tasks : [];
+  return hasOnePerReplica && tasks.every(runs) ? tasks : [];
 }

@@ -53,7 +53,7 @@ async function inspectOrPull(
   const pulled = await sources.pull(image, service.spec);
   if (!pulled.found) {
     work.warnings.add(
-      `service ${service.name}: ${tag} cannot be read on this node (${pulled.failure?.message}), so it restarts once if the image declares volumes`,
+      `service ${service.name}: ${tag} cannot be read on this node (${pulled.failure?.message}), so any volumes of the image are recorded only once it runs`,
     );
   }
   return pulled.found;

@@ -4,13 +4,14 @@
  */
 import { specOf } from "@/src/model/networks/create_request.ts";
 import type { NetworkRequest } from "@/src/core/stack/convert/desired.ts";
-import type { ServicePlan, StackPlan } from "@/src/core/stack/plan/plan.ts";
+import { getsNewContainers, type ServicePlan, type StackPlan } from "@/src/core/stack/plan/plan.ts";
 import { withRestarts } from "@/src/core/stack/plan/plan_restarts.ts";
 import { EXTERNAL_DRIVER } from "@/src/model/networks/node_networks.ts";
 import { isPaused } from "@/src/model/services/service.ts";
 import type { View } from "@/src/model/view.ts";
 import { volumeEntries } from "../../records/core/data_entries.ts";
 import { type Loss, startingEmpty } from "../../data/core/lost_data.ts";
+import { withoutMereNames } from "../../data/core/anonymous_volumes.ts";
 import { withData } from "../../data/core/mounts.ts";
 import type { DeployRequest } from "../../request/request.model.ts";
 import { withNewProxies } from "./planned_proxies.ts";
@@ -48,8 +49,8 @@ export interface CompletedPlan {
 
 /** @param givenUp the lost data without which the services may start */
 export function completePlan(context: CheckContext, givenUp: readonly Loss[]): CompletedPlan {
-  const { view, input, draft, facts } = context;
-  const { stack, request } = input;
+  const { view, input, draft } = context;
+  const { request } = input;
   // Each step gets the services of the step before. The first two also return sentences.
   const waitsStep = startableServices(context);
   const proxiesStep = withNewProxies(waitsStep.services, request, draft.observed);
@@ -61,11 +62,7 @@ export function completePlan(context: CheckContext, givenUp: readonly Loss[]): C
   const originals = originalsOn(context, originalsNode, requested);
   // A container that has copies is replaced if it can now mount the originals.
   const withOriginals = requested.map((service) => backToOriginals(view, service, originals));
-  const plan = withRestarts(
-    { ...draft.plan, services: withResumedUpdates(view, stack, withOriginals) },
-    (service) => repeatReason(stack, request, service),
-    facts.replacedPaths,
-  );
+  const plan = withNeededNames(context, withOriginals);
   return {
     plan,
     requested,
@@ -76,6 +73,29 @@ export function completePlan(context: CheckContext, givenUp: readonly Loss[]): C
     endlessWaits: { failures: waitsStep.failures, warnings: waitsStep.warnings },
     proxyWarnings: proxiesStep.warnings,
   };
+}
+
+/** The plan with its restarts. Only the containers that it replaces anyway get their volumes' names. */
+function withNeededNames(context: CheckContext, services: readonly ServicePlan[]): StackPlan {
+  const { draft, facts } = context;
+  const spared = services.map((service) =>
+    withoutMereNames(service, facts.looseVolumes.get(service.name) ?? {}, draft.observed)
+  );
+  const plan = planWithRestarts(context, spared);
+  if (facts.looseVolumes.size === 0) return plan;
+  const needed = plan.services.map((planned, i) =>
+    getsNewContainers(planned) ? services[i]! : spared[i]!
+  );
+  return planWithRestarts(context, needed);
+}
+
+function planWithRestarts(context: CheckContext, services: ServicePlan[]): StackPlan {
+  const { view, input: { stack, request }, draft, facts } = context;
+  return withRestarts(
+    { ...draft.plan, services: withResumedUpdates(view, stack, services) },
+    (service) => repeatReason(stack, request, service),
+    facts.replacedPaths,
+  );
 }
 
 /** The plan as it is carried out: a service that has left the file is removed only with `Prune`. */

@@ -36,8 +36,8 @@ function canHaveCopy({ ServiceAnnotations: service, Spec }: Task): boolean {
 
 export class CopyGuard {
   readonly #ports: CopyPorts;
-  /** The tasks whose programs may run, each with the function that asks for its restart. */
-  readonly #tasks = new Map<Task, () => void>();
+  /** The tasks whose programs may run, by id, each with the function that asks for its restart. */
+  readonly #tasks = new Map<string, { readonly task: Task; readonly requestRestart: () => void }>();
   #stopped: StoppedCopy[] = [];
   /** Resolved when `run` must search for copies again. */
   #wakeUp = Promise.withResolvers<void>();
@@ -56,7 +56,7 @@ export class CopyGuard {
     if (!canHaveCopy(task)) return inner;
     let restartRequest = Promise.withResolvers<void>();
     const follow = () => {
-      this.#tasks.set(task, () => restartRequest.resolve());
+      this.#tasks.set(task.ID, { task, requestRestart: () => restartRequest.resolve() });
     };
     const resume: NonNullable<Controller["resume"]> = (signal, births) => {
       follow();
@@ -82,16 +82,16 @@ export class CopyGuard {
         if (mustRestart) await inner.shutdown(signal);
         const exit = await ended;
         restartRequest = Promise.withResolvers();
-        this.#tasks.delete(task);
+        this.#tasks.delete(task.ID);
         if (!mustRestart) return exit;
         return { ...exit, interrupted: true, byPerson: false, reason: RESTART_REASON };
       },
       shutdown: async (signal, maxGraceMs, grace) => {
         await inner.shutdown(signal, maxGraceMs, grace);
-        this.#tasks.delete(task);
+        this.#tasks.delete(task.ID);
       },
       remove: (signal) => {
-        this.#tasks.delete(task);
+        this.#tasks.delete(task.ID);
         return inner.remove(signal);
       },
       facts: () => inner.facts(),
@@ -110,7 +110,8 @@ export class CopyGuard {
       this.#wakeUp = Promise.withResolvers();
       if (this.#tasks.size === 0) continue;
       try {
-        for await (const stop of this.#ports.stop([...this.#tasks.keys()], signal)) {
+        const tasks = [...this.#tasks.values()].map(({ task }) => task);
+        for await (const stop of this.#ports.stop(tasks, signal)) {
           this.#onCopyStopped(stop);
         }
       } catch (error) {
@@ -139,7 +140,6 @@ export class CopyGuard {
       .slice(0, MAX_STOPPED_COPIES);
     const wouldRestart = task.DesiredState !== "complete" &&
       policyRestarts(task, { code: 0, interrupted: true }, undefined);
-    const requestRestart = this.#tasks.get(task);
-    if (copy.HasRun && isDatabase && wouldRestart) requestRestart?.();
+    if (copy.HasRun && isDatabase && wouldRestart) this.#tasks.get(task.ID)?.requestRestart();
   }
 }

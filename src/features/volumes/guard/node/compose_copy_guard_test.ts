@@ -40,7 +40,7 @@ async function node({ isDatabase = true } = {}) {
     await clock.advance(1);
   };
   const dispose = () => (stop.abort(), runs);
-  return { clock, executor, engine, guard, controller, copy, [Symbol.asyncDispose]: dispose };
+  return { clock, executor, engine, guard, task, controller, copy, [Symbol.asyncDispose]: dispose };
 }
 
 Deno.test("a copy that never ran is reported for a while, and restarts nothing", async () => {
@@ -83,4 +83,11 @@ Deno.test("a failed stop is tried again, and a stopped task has no copies", asyn
   await n.controller.shutdown(never);
   await n.copy(true);
   assert.deepEqual(n.engine.copies, [true]);
+});
+
+Deno.test("a task that its second controller has stopped leaves Compose's containers alone", async () => {
+  await using n = await node();
+  await n.guard.guard({ ...n.task }, n.executor.controller(n.task)).shutdown(never);
+  await n.copy(true);
+  assert.deepEqual(n.guard.stopped(), []);
 });

@@ -143,6 +143,7 @@ export class DataGuard implements AgentData {
   /** Wraps the task's controller, so that each preparation and start passes the check first. */
   guard(task: Task, inner: Controller): Controller {
     if (!needsGuard(task)) return inner;
+    this.#monitor.updateRunning(task);
     const resume: NonNullable<Controller["resume"]> = async (signal, births) => {
       await this.#check(task, inner, "starting", signal, true);
       await this.#start(task, () => inner.resume!(signal, this.#unrecorded(births)), signal);

@@ -444,3 +444,10 @@ Deno.test("a disk that is unmounted under its task has failed only if the contai
   stop.abort();
   await watching;
 });
+
+Deno.test("a running task's second controller ends the task's use of its data", async () => {
+  const node = new Node();
+  const { id } = await node.start();
+  await node.task({ ID: id }).shutdown(never);
+  node.guard.checkUnused(["rows"]);
+});

@@ -75,6 +75,15 @@ export class DataMonitor {
     this.#folders = folders;
   }
 
+  /** Replaces the record of a task that runs already, because it can have new data. */
+  updateRunning(task: Task): void {
+    const earlier = this.running.values().find(({ ID }) => ID === task.ID);
+    if (!earlier) return;
+    this.running.delete(earlier);
+    this.running.add(task);
+    this.inspectSoon();
+  }
+
   /** Asks for an inspection of new data, and a search for second writers, in the background. */
   inspectSoon(): void {
     this.#scheduleInspection?.();

@@ -10,6 +10,7 @@ import { VOLUME_FINGERPRINT_INTERVAL_MS, volumesFingerprint } from "@/src/model/
 import { noteFailure, type VolumeWork } from "../../jobs/volume_work.leader.ts";
 import { nodeName } from "@/src/model/nodes/node.ts";
 import { messageOf } from "@/src/base/errors.ts";
+import { isSameJson } from "@/src/base/same_json.ts";
 import { servicesMounting } from "@/src/model/relations.ts";
 import { holdOf, type Task } from "@/src/model/tasks/task.ts";
 import { fetchReport, volumesStoredOn, wouldChangeStore } from "./fetch_report.ts";
@@ -123,7 +124,8 @@ export class VolumeReports {
     else this.#heldIds.delete(task.ID);
 
     const hasStarted = task.Status.State === "running" && previous?.Status.State !== "running";
-    if ((hasStarted || isHeldNow) && task.NodeID !== undefined && dataNames(task).length > 0) {
+    const mayHaveNewData = hasStarted || isHeldNow || hasNewMounts(task, previous);
+    if (mayHaveNewData && task.NodeID !== undefined && dataNames(task).length > 0) {
       this.#queue.add(task.NodeID);
     }
   }
@@ -175,6 +177,11 @@ export class VolumeReports {
     }
   }
 }
+
+/** A running task gets new mounts when its container's anonymous volumes are recorded. */
+const hasNewMounts = ({ Status, Spec }: Task, previous: Task | undefined): boolean =>
+  Status.State === "running" &&
+  !isSameJson(Spec.ContainerSpec?.Mounts, previous?.Spec.ContainerSpec?.Mounts);
 
 const isHeld = ({ Status }: Task) => holdOf(Status)?.Kind === "data-busy";
 
