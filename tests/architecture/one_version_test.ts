@@ -34,6 +34,17 @@ Deno.test("outside the upgrade and the converters, no source file names a releas
   assert.deepEqual(found, [], "describe the data, not its release, or convert it");
 });
 
+Deno.test("features and the rules on data ask the gate about their work, and not for a version", async () => {
+  const asking = (await sourceFiles(["src/features", "src/core/data"]))
+    .filter((file) => !file.endsWith("_test.ts") && !CONVERTER.test(file))
+    .filter((file) => /\b(hasOtherVersion|formatOf)\b/.test(sourceText(file)));
+  assert.deepEqual(
+    asking,
+    [],
+    "let the call fail, or use takesWork or checkSameVersion of gate.ts",
+  );
+});
+
 Deno.test("releases and levels are told from addresses and other numbers", () => {
   const named = ["Since 0.5.0.", "a node of fleet 0.1", "commit ee5c4e6", "Level 6", "DATA_LEVEL"];
   const others = ["10.0.3.0/24", "0.1.0.0", "LOW_DISK = 0.1", "FLEET_LOG_LEVEL", "64 levels"];

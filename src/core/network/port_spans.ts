@@ -11,7 +11,7 @@ type Ports = Pick<PublishedPort, "protocol" | "published" | "count"> & {
 export const serverKey = ({ protocol, published, addresses }: Ports): string =>
   `${protocol}/${published}${addresses ? ` ${addresses[0]}` : ""}`;
 
-/** Joins neighbouring single ports, as a stored service can have them in place of a range. */
+/** Joins neighbouring single ports. A spec can have them apart, as it does if their names differ. */
 export function asRanges(ports: readonly PublishedPort[]): readonly PublishedPort[] {
   if (ports.length < MIN_RANGE) return ports;
   return runsOf(ports, ({ protocol, published, target, count = 1, addresses, source }) => ({

@@ -5,7 +5,7 @@ import { ENCRYPTING_FORMAT } from "@/src/model/networks/clear_paths.ts";
 import { tunnelAddressOf } from "@/src/model/networks/tunnel_plan.ts";
 import type { Node } from "@/src/model/nodes/node.ts";
 import { ingressNetwork } from "@/src/model/relations.ts";
-import { hasOtherVersion } from "@/src/model/upgrade/gate.ts";
+import { takesWork } from "@/src/model/upgrade/gate.ts";
 import type { View } from "@/src/model/view.ts";
 import { needsTunnel, proxiedNetworks } from "./need.core.ts";
 
@@ -22,9 +22,7 @@ export const graceMigration: Migration = {
 
 /** The nodes whose grace is running out. It does not while a node is down or awaits its upgrade. */
 export const nodesInGrace = (view: View): Node[] =>
-  [...view.all("node")].filter((node) =>
-    node.MayUseClear && node.Status.State === "ready" && !hasOtherVersion(node)
-  );
+  [...view.all("node")].filter((node) => node.MayUseClear && takesWork(node));
 
 /** Whether the node has everything that it needs to do without its clear paths. */
 export function canEncrypt(view: View, node: Node): boolean {

@@ -4,7 +4,6 @@ import { looseBoolean } from "@/src/api/routes/query.ts";
 import { type Route, route } from "@/src/api/routes/route.ts";
 import { compareText } from "@/src/base/compare_text.ts";
 import { messageOf } from "@/src/base/errors.ts";
-import { hasOtherVersion, upgradeRefusal } from "@/src/model/upgrade/gate.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import { KERNEL_CALLS } from "@/src/model/calls/kernel_calls.ts";
 import { type Node, nodeName } from "@/src/model/nodes/node.ts";
@@ -65,7 +64,6 @@ async function ask(
   const own = { ID: node.ID, Name: nodeName(node), CpuTotal, MemoryTotal };
   const without = (Problem: string) => ({ node: { ...own, Problem }, services: [] });
   if (node.Status.State === "down") return without("it is down");
-  if (hasOtherVersion(node)) return without(upgradeRefusal(node, "figures").message);
   try {
     const { Services, ...Used } = await callNode(nodeLink(backend), node.ID, KERNEL_CALLS.usage, {
       quick: Number(isQuick),

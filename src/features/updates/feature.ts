@@ -25,7 +25,7 @@ import { updateCalls } from "./node_calls.wiring.ts";
 import { historyEntriesOfUpdate } from "./core/events.ts";
 import { updateJobs } from "./safe_update/core/running_jobs.ts";
 import { assignClosedApps, nodesOfClosedApps } from "./job/core/closed_networks.ts";
-import { rollbackMigration } from "./job/core/migration.ts";
+import { pastMigration, rollbackMigration } from "./job/core/migration.ts";
 import { sight } from "./core/sight.ts";
 import { yieldToFailover } from "./undo/core/failover.ts";
 
@@ -33,7 +33,7 @@ export const updates: Feature<{ readonly registries: Registries; readonly calls:
   name: "updates",
   // `tag` has the results of the checks, and `update` has each stack's safe update.
   tables: { tag: Tag, update: StackUpdates },
-  migrations: [rollbackMigration],
+  migrations: [rollbackMigration, pastMigration],
   methods: { ...methods, ...updateMethods },
   // The audit log names the cluster for `outdated.*`, and the argument `name` for `update.*`.
   audited: { outdated: "cluster", update: "name" },

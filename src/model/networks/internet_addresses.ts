@@ -5,6 +5,7 @@
 import { inRange } from "../../base/address_range.ts";
 import { isIPv4 } from "../../base/addresses.ts";
 import { perObject } from "../../base/per_object.ts";
+import { addressesForPeers } from "../upgrade/old_reports.ts";
 import {
   isMachineAddress,
   isPrivateAddress,
@@ -89,20 +90,9 @@ export function publicSide(own: readonly MachineAddress[], advertised: string): 
 /** The internet addresses that a node has reported. Empty unless the node is public. */
 export const internetAddressesOf: (node: Node) => readonly string[] = perObject((node: Node) => {
   const reported = node.Description?.Overlay?.InternetAddrs;
-  if (!reported) return publicPeerAddresses(node);
+  if (!reported) return addressesForPeers(node).filter(isPublicAddress);
   return reported.slice(0, MAX_INTERNET_ADDRESSES).filter(isMachineAddress);
 });
-
-/**
- * In a description without `InternetAddrs`, the addresses that the node gives to its peers count.
- * `Status.Addr` never counts, because it can be a home router's.
- */
-function publicPeerAddresses({ Description, Tunnel }: Node): string[] {
-  const { Addr = "", PublicAddr = "" } = Description?.Overlay ?? {};
-  const [advertised = "", ...others] = Tunnel?.Addrs ?? [];
-  return [PublicAddr, advertised, Addr, ...others.filter(isIPv4)]
-    .filter((address) => address !== Tunnel?.Addr && isPublicAddress(address));
-}
 
 /**
  * The private address at which the ports of a node behind a router answer. `Status.Addr` of such a

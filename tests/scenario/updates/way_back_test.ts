@@ -3,7 +3,7 @@ import { FleetError } from "@/src/base/errors.ts";
 import { clusterOf } from "@/src/model/view.ts";
 import { currentDeployment } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import { resultText } from "@/src/features/updates/job/model/update_texts.ts";
-import { rollbackMigration } from "@/src/features/updates/job/core/migration.ts";
+import { pastMigration, rollbackMigration } from "@/src/features/updates/job/core/migration.ts";
 import { shopFile, withShop } from "./update_world.ts";
 import { VALUES_HEADER } from "@/src/api/sight/values.ts";
 import { historyEntriesOfUpdate } from "@/src/features/updates/core/events.ts";
@@ -30,6 +30,7 @@ Deno.test("neither an undo nor a rollback repeats an import, also with a checkpo
       const { Before: { Past: _, ...Before }, ...job } = world.state()!.Job!;
       if (isOld) {
         world.write((tx) => tx.update("update", { ...world.state()!, Job: { ...job, Before } }));
+        world.write((tx) => pastMigration.convert(tx, world.state() as never));
       }
       if (await world.ended() === "updated") await world.ask(UNDO).then(world.ended);
       assert.deepEqual([world.runs(), world.seen.filter((what) => what === "import").length], [
@@ -39,6 +40,16 @@ Deno.test("neither an undo nor a rollback repeats an import, also with a checkpo
       assert.equal(currentDeployment(world.store, "shop")?.Result, "converged");
     }
   }
+});
+
+Deno.test("a rollback to a stored checkpoint of 0.3.0 repeats no import after the migration", async () => {
+  using world = await updatedTo(2);
+  await world.ended();
+  const { Past: _, ...Checkpoint } = world.state()!.Checkpoint!;
+  world.write((tx) => tx.update("update", { ...world.state()!, Checkpoint }));
+  world.write((tx) => pastMigration.convert(tx, world.state() as never));
+  await world.ask(UNDO).then(world.ended);
+  assert.equal(world.seen.filter((what) => what === "import").length, 2);
 });
 
 Deno.test("a rollback of 0.3.0 that the upgrade has cut off goes on after the migration", async () => {

@@ -7,7 +7,8 @@ import * as v from "valibot";
 import { isIP } from "../../../base/addresses.ts";
 import { maybeJson } from "../../../base/parse_json.ts";
 import { isSameJson } from "../../../base/same_json.ts";
-import { ATTACHMENT_LABEL, attachmentIds } from "../../../model/networks/network.ts";
+import { ATTACHMENT_LABEL } from "../../../model/networks/network.ts";
+import { askedWithoutLabel } from "../../../model/upgrade/old_reports.ts";
 
 const ASKED_LABEL = "io.fleet.asked";
 
@@ -54,7 +55,7 @@ export function askedSettings(
   gateways: readonly string[],
 ): ChangedSettings {
   const text = labels[ASKED_LABEL];
-  if (text === undefined) return settingsWithoutRecord(current, labels, gateways);
+  if (text === undefined) return askedWithoutLabel(current.Dns, labels, gateways);
   const record = v.safeParse(AskedRecord, maybeJson(text));
   if (!record.success) return {};
   const { asked, given } = record.output;
@@ -62,14 +63,4 @@ export function askedSettings(
   const fields = (["Dns", "NetworkMode"] as const)
     .filter((field) => current[field] !== undefined && isSameJson(current[field], given[field]));
   return Object.fromEntries(fields.map((field) => [field, asked[field]]));
-}
-
-/** In a container without the record, fleet's name servers are the first one and the other gateways. */
-function settingsWithoutRecord(
-  { Dns }: ChangedSettings,
-  labels: Labels,
-  gateways: readonly string[],
-): ChangedSettings {
-  if (!Array.isArray(Dns) || attachmentIds(labels).length === 0) return {};
-  return { Dns: Dns.slice(1).filter((server) => !gateways.includes(server)) };
 }

@@ -8,7 +8,7 @@ import { slotName, type Task } from "../../../model/tasks/task.ts";
 import type { View } from "../../../model/view.ts";
 import { placeOfSlot } from "./places.ts";
 import { dataOf } from "./task_data.ts";
-import { differingManager, hasOtherVersion } from "../../../model/upgrade/gate.ts";
+import { differingManager, mayCall } from "../../../model/upgrade/gate.ts";
 
 /** In a larger cluster, new data is placed by the nodes' regular reports, without asking all. */
 const MAX_NODES_ASKED = 100;
@@ -34,7 +34,7 @@ export function awaitsNodeReports(view: View, task: Task): boolean {
 
 /** Whether the leader can ask the node for its data. */
 export const reportsData = (node: Node | undefined): boolean =>
-  node?.Description?.Volumes !== undefined && !hasOtherVersion(node);
+  node?.Description?.Volumes !== undefined && mayCall(node, "data");
 
 /**
  * The nodes whose answer can change where a pending task starts: those with its data, or all nodes

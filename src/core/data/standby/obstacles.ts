@@ -10,7 +10,7 @@ import type { View } from "../../../model/view.ts";
 import { placeOn } from "../location/places.ts";
 import { isLabelledAnywhere } from "../location/task_data.ts";
 import { fitAfterLoss } from "./shared_room.ts";
-import { hasOtherVersion } from "../../../model/upgrade/gate.ts";
+import { versionRefusal } from "../../../model/upgrade/gate.ts";
 
 /** The tasks that a failover starts, and the names of the data that is copied for them. */
 export interface Load {
@@ -24,7 +24,7 @@ export interface Load {
  */
 export function equipmentObstacles(node: Node, { names }: Load): StandbyObstacle[] {
   const Node = nodeName(node);
-  if (hasOtherVersion(node)) return [{ Kind: "old-node", Node }];
+  if (versionRefusal(node, "copies")) return [{ Kind: "old-node", Node }];
   const Problem = node.Description?.Volumes?.Problem;
   return names.length > 0 && Problem !== undefined ? [{ Kind: "cannot-copy", Node, Problem }] : [];
 }
@@ -32,8 +32,9 @@ export function equipmentObstacles(node: Node, { names }: Load): StandbyObstacle
 /** Why the node cannot be the app's standby now. Empty if it can. */
 export function standbyObstacles(view: View, load: Load, node: Node): StandbyObstacle[] {
   if (!isAvailable(node)) return [{ Kind: "node-unavailable", Node: nodeName(node) }];
-  if (hasOtherVersion(node)) return equipmentObstacles(node, load);
-  return [...equipmentObstacles(node, load), ...runObstacles(view, load, node)];
+  const equipment = equipmentObstacles(node, load);
+  if (equipment.some(({ Kind }) => Kind === "old-node")) return equipment;
+  return [...equipment, ...runObstacles(view, load, node)];
 }
 
 function isAvailable(node: Node): boolean {

@@ -1,7 +1,7 @@
 import { sleep } from "@/src/base/clock.ts";
 import { messageOf } from "@/src/base/errors.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
-import { hasOtherVersion } from "@/src/model/upgrade/gate.ts";
+import { takesWork } from "@/src/model/upgrade/gate.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import { clusterOf } from "@/src/model/view.ts";
@@ -80,7 +80,7 @@ export class PortWatch {
     return [...store.tasksOfService(id)].filter((task) => {
       const node = store.get("node", task.NodeID ?? "");
       return isUp(task.Status) && task.DesiredState === "running" &&
-        node?.Status.State === "ready" && !hasOtherVersion(node);
+        takesWork(node);
     }).sort((a, b) => startMs(b) - startMs(a)).filter((_, i, all) =>
       i === 0 || i === all.length - 1
     );

@@ -4,7 +4,6 @@
  */
 import type { Backend } from "@/src/api/backend.ts";
 import { nodeLink } from "@/src/api/node_answer.ts";
-import { hasOtherVersion } from "@/src/model/upgrade/gate.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import { equipmentText, PLACEMENT_CALLS } from "./placement_calls.model.ts";
 
@@ -20,10 +19,7 @@ const CALL = PLACEMENT_CALLS.equipment;
  */
 export async function refreshEquipment(backend: Backend, signal: AbortSignal): Promise<void> {
   const { value: nodes } = await backend.read(
-    (view) =>
-      [...view.all("node")].filter((node) =>
-        node.Status.State === "ready" && !hasOtherVersion(node)
-      ),
+    (view) => [...view.all("node")].filter((node) => node.Status.State === "ready"),
     signal,
   );
   await Promise.allSettled(

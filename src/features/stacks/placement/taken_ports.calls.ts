@@ -2,7 +2,6 @@
  * Asks the nodes whether programs outside fleet listen at the ports that a deployment wants to
  * publish.
  */
-import { hasOtherVersion } from "@/src/model/upgrade/gate.ts";
 import { callNode, type RequestLink } from "@/src/model/calls/call_node.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { portsToAsk, type TakenPorts } from "./taken_ports.model.ts";
@@ -22,9 +21,7 @@ export async function takenPorts(
 ): Promise<TakenPorts> {
   const { value: { ports, nodes } } = await link.read((view) => ({
     ports: portsToAsk(view, specs),
-    nodes: [...view.all("node")].filter((node) =>
-      node.Status.State === "ready" && !hasOtherVersion(node)
-    ),
+    nodes: [...view.all("node")].filter((node) => node.Status.State === "ready"),
   }), signal);
   const taken = new Map<string, Record<string, string>>();
   const askedNodes = ports.length > 0 ? nodes.slice(0, MAX_ASKED_NODES) : [];

@@ -19,7 +19,6 @@ import {
   type Damage,
   type RepositoryCheck,
 } from "../../records/model/repository_check.ts";
-import { hasOtherVersion } from "@/src/model/upgrade/gate.ts";
 
 const MAX_NODES = 5;
 /** A node gets few attempts, because each one reads the data again. */
@@ -111,10 +110,9 @@ function inspectionArgs(
   };
 }
 
-/** Nodes of another version come last. Managers come first, because only they get the password. */
+/** Managers come first, because only they get the password. */
 function nodesToAsk(view: View): Node[] {
   const sorted = nodesForBackups(view).toSorted((a, b) =>
-    Number(hasOtherVersion(a)) - Number(hasOtherVersion(b)) ||
     Number(b.Role === "manager") - Number(a.Role === "manager")
   );
   return sorted.slice(0, MAX_NODES);

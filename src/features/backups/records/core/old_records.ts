@@ -2,7 +2,7 @@
  * Converts the records of earlier releases when they are read. One of 0.3.0 does not list the tasks
  * that had ended, and one up to 0.7.0 has no blanks.
  */
-import { guessedPast } from "@/src/core/orchestrator/guessed_past.ts";
+import { guessedPast } from "@/src/core/orchestrator/old_records.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import { hadEnded, type PastTask } from "@/src/model/tasks/past_task.ts";
 import { isStopped } from "@/src/model/services/stopped.ts";

@@ -10,7 +10,7 @@ import { clusterOf } from "@/src/model/view.ts";
 import { nodesForBackups } from "../../repository/core/repository_access.ts";
 import { accessOf } from "../../repository/model/backup_repository.ts";
 import type { VolumeWork } from "@/src/features/volumes/jobs/volume_work.leader.ts";
-import { hasOtherVersion } from "@/src/model/upgrade/gate.ts";
+import { takesWork } from "@/src/model/upgrade/gate.ts";
 
 /** How many nodes are tried for one call. After a failure, the next call begins with others. */
 const MAX_NODES = 5;
@@ -75,7 +75,7 @@ export class RepositoryCalls {
 
   #candidates(among: readonly string[] | undefined): Node[] {
     return nodesForBackups(this.#work.options.store)
-      .filter((node) => !hasOtherVersion(node) && (among?.includes(node.ID) ?? true))
+      .filter((node) => takesWork(node) && (among?.includes(node.ID) ?? true))
       .sort((a, b) => this.#rankOf(a) - this.#rankOf(b))
       .slice(0, MAX_NODES);
   }

@@ -3,7 +3,7 @@ import { FleetError } from "@/src/base/errors.ts";
 import type { Node } from "@/src/model/nodes/node.ts";
 import { clusterOf, type View } from "@/src/model/view.ts";
 import { accessOf, type RepositoryAccess } from "../model/backup_repository.ts";
-import { hasOtherVersion } from "@/src/model/upgrade/gate.ts";
+import { takesWork } from "@/src/model/upgrade/gate.ts";
 
 export const noRepository = (): FleetError =>
   new FleetError("conflict", "the cluster has no backup repository: fleet volume repository URL");
@@ -21,9 +21,7 @@ export function repositoryAccess(view: View): RepositoryAccess {
 /** Returns the ready nodes that can use the backup repository. Those of another version come last. */
 export function nodesForBackups(view: View): Node[] {
   return [...view.all("node")].filter(canRunRestic)
-    .sort((a, b) =>
-      Number(hasOtherVersion(a)) - Number(hasOtherVersion(b)) || (a.ID < b.ID ? -1 : 1)
-    );
+    .sort((a, b) => Number(takesWork(b)) - Number(takesWork(a)) || (a.ID < b.ID ? -1 : 1));
 }
 
 function canRunRestic(node: Node): boolean {

@@ -25,7 +25,7 @@ import { shellWord } from "@/src/base/shell_words.ts";
 import { withoutOldPaths } from "./moved_project.ts";
 import { withoutBadBackups } from "./last_good.ts";
 import type { RestoreToUndo } from "../../records/model/former_state.ts";
-import { hasOtherVersion, upgradeRefusal } from "@/src/model/upgrade/gate.ts";
+import { versionRefusal } from "@/src/model/upgrade/gate.ts";
 import { finishedText, isRestoredAlready } from "./finished_restores.ts";
 
 export interface VolumeRestoreRequest {
@@ -80,14 +80,16 @@ export function planRestores(
     // This is a node's id, or an error that says why no node can take the group.
     const nodeId = request.nodeId ?? chosenNodes!.get(group)!;
     const question = mustAskIfUnsure ? whyPersonMustChoose(group, eligible) : undefined;
+    const node = nodeId instanceof FleetError ? undefined : view.get("node", nodeId);
+    const refusal = versionRefusal(node, "restores");
     if (question) {
       problems.push(new FleetError("conflict", question));
     } else if (nodeId instanceof FleetError) {
       problems.push(nodeId);
     } else if (restoresAll && isRestoredAlready(view, group, nodeId)) {
       finished.push(finishedText(view, group, nodeId));
-    } else if (hasOtherVersion(view.get("node", nodeId))) {
-      problems.push(upgradeRefusal(view.get("node", nodeId)!, "restores"));
+    } else if (refusal) {
+      problems.push(refusal);
     } else {
       restores.push({
         NodeID: nodeId,

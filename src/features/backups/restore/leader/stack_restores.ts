@@ -21,7 +21,7 @@ import type { JobRun } from "../../jobs/job_run.leader.ts";
 import { restoreImage } from "./restore_images.ts";
 import { restoreParts } from "./restore_data.ts";
 import { startServices } from "./start_services.ts";
-import { hasOtherVersion } from "@/src/model/upgrade/gate.ts";
+import { mayCall } from "@/src/model/upgrade/gate.ts";
 import { recordOfJob } from "../../records/core/old_records.ts";
 
 /** @throws FleetError if the restore failed before it has changed anything */
@@ -123,7 +123,7 @@ async function pullImage(run: JobRun, spec: ServiceSpec): Promise<void> {
   // checked that this one exists.
   if (clusterImage(image)) return;
   const call = UPDATE_CALLS["update-image"];
-  const upgraded = nodes.filter(({ nodeId }) => !hasOtherVersion(run.store.get("node", nodeId)));
+  const upgraded = nodes.filter(({ nodeId }) => mayCall(run.store.get("node", nodeId), call.name));
   try {
     await onAllNodes(
       run,

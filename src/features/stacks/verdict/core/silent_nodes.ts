@@ -3,7 +3,7 @@
  * This "silence" tells a node that is stuck from a deployment that is only slow.
  */
 import { NS_PER_MS } from "@/src/base/duration.ts";
-import { hasOtherVersion } from "@/src/model/upgrade/gate.ts";
+import { takesWork } from "@/src/model/upgrade/gate.ts";
 import type { Silence } from "@/src/model/job.ts";
 import { timeMs, timeText } from "@/src/model/meta.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
@@ -37,7 +37,7 @@ export function silenceOf(view: View, { Services }: Deployment): Silence | undef
 function waitsForNode(view: View, task: Task): boolean {
   if (!isPreparing(task) && !isStopping(task)) return false;
   const node = view.get("node", task.NodeID ?? "");
-  return node?.Status.State === "ready" && !hasOtherVersion(node);
+  return takesWork(node);
 }
 
 /** The task's last change. A task that is stopping may be silent for its grace period. */

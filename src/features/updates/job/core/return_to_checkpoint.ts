@@ -3,10 +3,8 @@
  * stopping the stack removes the tasks that show it.
  */
 import type { ControlContext } from "@/src/core/control/context.ts";
-import { guessedPast } from "@/src/core/orchestrator/guessed_past.ts";
 import { pastOf, restorePast } from "@/src/core/orchestrator/past.ts";
-import { timeMs } from "@/src/model/meta.ts";
-import { hadEnded, type PastTask } from "@/src/model/tasks/past_task.ts";
+import type { PastTask } from "@/src/model/tasks/past_task.ts";
 import type { Service } from "@/src/model/services/service.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Checkpoint, Job } from "../model/update.ts";
@@ -26,16 +24,6 @@ export function pastField(
     tasks.map((task) => [`${task.Service} ${task.Slot ?? task.NodeID}`, task]),
   );
   return { Past: [...latestBySlot.values()] };
-}
-
-/**
- * The past at the time of the checkpoint. For a checkpoint without `Past`, it is guessed. The
- * guess must not say that a service had ended if the job lists it as running (`Working`).
- */
-export function pastOfCheckpoint(view: View, { Before, Working }: Job): readonly PastTask[] {
-  if (Before.Past) return Before.Past;
-  return guessedPast(view, Before.Services, timeMs(Before.StoppedAt))
-    .filter((task) => !hadEnded(task) || !Working.includes(task.Service));
 }
 
 /**

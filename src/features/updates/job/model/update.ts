@@ -53,6 +53,8 @@ const Checkpoint = obj({
   Data: Stack.entries.Data,
   /** Which services had completed or failed, so that they do not run again. */
   Past: opt(list(PastTask)),
+  /** Stands in for `Past` if that was not recorded. */
+  GuessedPast: opt(list(PastTask)),
   /** The number of the stack's version that ran then. */
   StackVersion: opt(int),
 });

@@ -6,7 +6,7 @@ import { FleetError } from "@/src/base/errors.ts";
 import type { Asker, ControlContext } from "@/src/core/control/context.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
 import { Transaction } from "@/src/core/store/transaction.ts";
-import { hasOtherVersion, upgradeRefusal } from "@/src/model/upgrade/gate.ts";
+import { checkSameVersion } from "@/src/model/upgrade/gate.ts";
 import { timeText } from "@/src/model/meta.ts";
 import type { Service } from "@/src/model/services/service.ts";
 import { isUp } from "@/src/model/tasks/task_restarts.ts";
@@ -144,11 +144,8 @@ export function beginRollback(
  * @throws FleetError unavailable if a node has another version, or a job or one-off container runs
  */
 function checkFree(view: View, stack: string): void {
-  const unreachable = servicesOf(view, stack)
-    .flatMap((service) => liveTasks(view, service))
-    .map(({ NodeID = "" }) => view.get("node", NodeID))
-    .find(hasOtherVersion);
-  if (unreachable) throw upgradeRefusal(unreachable, "safe updates");
+  const tasks = servicesOf(view, stack).flatMap((service) => liveTasks(view, service));
+  for (const { NodeID = "" } of tasks) checkSameVersion(view.get("node", NodeID), "safe updates");
   checkStackFree(view, stack, "update");
   const oneOff = servicesAndOneOffsOf(view, stack)
     .find((service) => service.OneOff && liveTasks(view, service).length > 0);

@@ -25,7 +25,7 @@ import {
 import { savedServices } from "./rollback_plan.ts";
 import { restoreOriginals, wasOnlyEdits } from "./restore_originals.ts";
 import { replayedSpecs } from "@/src/features/stacks/protection/model/stack_guards.ts";
-import { pastOfCheckpoint, resumeServices } from "../../job/core/return_to_checkpoint.ts";
+import { resumeServices } from "../../job/core/return_to_checkpoint.ts";
 import type { View } from "@/src/model/view.ts";
 import { movedVersion } from "./moved_checkpoint.ts";
 
@@ -38,7 +38,7 @@ export function restoreServices(context: ControlContext, stack: string, job: Job
   const specs = replayedSpecs(tx, stack, saved).map(({ spec }) => spec);
   const names = specs.map(({ Name = "" }) => Name);
   // What the services had done at the checkpoint, such as the jobs that had completed.
-  const past = pastOfCheckpoint(tx, job);
+  const past = checkpoint.Past ?? checkpoint.GuessedPast ?? [];
   // "Originals" are the files that services mount from the project's folder. If the update has only
   // brought edits of them, the old services must not mount the edited files.
   const isOnlyEdits = wasOnlyEdits(tx, stack, checkpoint);

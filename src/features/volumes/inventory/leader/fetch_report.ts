@@ -18,7 +18,7 @@ import type { LeaderVolumesOptions } from "../../jobs/volume_work.leader.ts";
 import { addsToStore } from "../core/recall_after_restore.ts";
 import type { View } from "@/src/model/view.ts";
 import { keepsFolder } from "../core/running_users.ts";
-import { hasOtherVersion } from "@/src/model/upgrade/gate.ts";
+import { mayCall } from "@/src/model/upgrade/gate.ts";
 
 const ASK_TIMEOUT_MS = 15_000;
 /** A node's records must fit in one entry of the log. This is room for about 2,000 slots. */
@@ -40,7 +40,7 @@ export async function fetchReport(
   const { store, clock, perform } = leader;
   // A node is `Unheard` from a restore of the cluster until it has handed back its own records.
   if (store.get("node", nodeId)?.Unheard) await recallRecords(leader, nodeId, signal);
-  if (hasOtherVersion(store.get("node", nodeId))) return true;
+  if (!mayCall(store.get("node", nodeId), DATA_CALLS.data.name)) return true;
   const stored = volumesStoredOn(store, nodeId);
   const usedAt = Object.fromEntries(
     stored.map((volume) => [volume.ID, placeOn(volume, nodeId)!.UsedAt ?? ""]),

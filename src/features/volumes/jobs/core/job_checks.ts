@@ -7,7 +7,7 @@ import type { Volume } from "@/src/model/data/volume.ts";
 import { placeOn } from "@/src/core/data/location/places.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { find } from "@/src/core/control/lookup.ts";
-import { hasOtherVersion, upgradeRefusal } from "@/src/model/upgrade/gate.ts";
+import { checkSameVersion } from "@/src/model/upgrade/gate.ts";
 
 /** Returns the node, if it can begin a job on data. @throws FleetError not-found, unavailable */
 export function workingNode(view: View, id: string, needsRestic = true): Node {
@@ -15,7 +15,7 @@ export function workingNode(view: View, id: string, needsRestic = true): Node {
   if (node.Status.State !== "ready") {
     throw new FleetError("unavailable", `node ${nodeName(node)} is ${node.Status.State}`);
   }
-  if (hasOtherVersion(node)) throw upgradeRefusal(node, "backups, restores and safe updates");
+  checkSameVersion(node, "backups, restores and safe updates");
   const problem = node.Description?.Volumes?.BackupProblem;
   if (problem === undefined || !needsRestic) return node;
   throw new FleetError("unavailable", `${nodeName(node)} cannot do this: ${problem}`);

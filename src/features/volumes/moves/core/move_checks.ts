@@ -34,7 +34,7 @@ import {
   isSharedFolder,
   labelsOf,
 } from "@/src/core/data/location/current_data.ts";
-import { hasOtherVersion, upgradeRefusal } from "@/src/model/upgrade/gate.ts";
+import { checkSameVersion } from "@/src/model/upgrade/gate.ts";
 
 /**
  * Returns the node, after checking that it can send or receive a volume.
@@ -45,7 +45,7 @@ export function checkedNode(view: View, id: string): Node {
   const name = nodeName(node);
   const { Status: { State }, Description } = node;
   if (State !== "ready") throw new FleetError("unavailable", `node ${name} is ${State}`);
-  if (hasOtherVersion(node)) throw upgradeRefusal(node, "moves of data");
+  checkSameVersion(node, "moves of data");
   const problem = Description?.Volumes?.Problem;
   if (problem === undefined) return node;
   throw new FleetError("unavailable", `${name} cannot move volumes: ${problem}`);

@@ -13,7 +13,7 @@ import {
   hasOtherData,
 } from "@/src/core/data/failover/copied_sets.ts";
 import { placeOn, slotsWithDataOn, timeOfUse } from "@/src/core/data/location/places.ts";
-import { hasOtherVersion, upgradeRefusal } from "@/src/model/upgrade/gate.ts";
+import { checkSameVersion } from "@/src/model/upgrade/gate.ts";
 import type { View } from "@/src/model/view.ts";
 import { hasLeft, hasStopped } from "@/src/core/data/failover/stopped_writers.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
@@ -79,8 +79,7 @@ interface FailoverRequest {
 function checkFailover(view: View, request: FailoverRequest, nowMs: number): void {
   const { set, name, nodeId, isAutomatic, lapse } = request;
   // Such a node gets no call, so the app would wait for it even once its own node is back.
-  const target = view.get("node", nodeId);
-  if (target && hasOtherVersion(target)) throw upgradeRefusal(target, "a failover");
+  checkSameVersion(view.get("node", nodeId), "a failover");
   const [dropped] = droppedFolders(view, set.names, set.from);
   if (dropped !== undefined) {
     throw new FleetError("conflict", `${droppedText(view, dropped)}, so no copy replaces it`);

@@ -1,4 +1,4 @@
-/** Guesses which services had finished, for a backup or a checkpoint without `Past`. */
+/** Guesses which services had finished, for the converters of backups and checkpoints of 0.3.0. */
 import { dependenciesOf } from "../../model/services/dependencies.ts";
 import { timeMs } from "../../model/meta.ts";
 import type { PastTask } from "../../model/tasks/past_task.ts";
