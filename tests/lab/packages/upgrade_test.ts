@@ -29,6 +29,16 @@ const OLD = LAST_RELEASE.version;
 const BROKEN = OLD.replace(/\d+$/, "99");
 const FAR = "9.0.0";
 const UPGRADE_MS = 300_000;
+/** An app from Git whose anonymous volume the last release leaves without a name. */
+const NOTES = `x-fleet-rules: swarm
+services:
+  app:
+    image: busybox:latest
+    command: sh -c 'echo start >>/notes/all; exec sleep 9999'
+    init: true
+    volumes: [/notes]
+    deploy: { placement: { constraints: [node.hostname == h3] } }
+`;
 
 Deno.test("an upgrade continues after a kill and a power cut, and rolls back a build that does not start", async (t) => {
   await using cleanup = new AsyncDisposableStack();
@@ -72,11 +82,16 @@ async function walk(t: Deno.TestContext, lab: FleetLab, folder: string): Promise
   // The old release then stores snapshots as well as log entries.
   await lab.fleet("h1", "update", "--snapshot-interval", "30");
   const extras: Extra[] = [];
-  extras.push(await oldRepo(lab, cleanup));
+  extras.push(await oldRepo(lab, cleanup, { "notes/compose.yaml": NOTES }));
   await fill(lab, LAST_RELEASE.commit, { folder, extras });
   await lab.converged("web", 3);
+  await lab.converged("notes_app", 1);
+  const notes = await lab.get<{ ID: string }>("h1", "/services/notes_app");
+  const notesBefore = await starts(lab, "notes_app");
   const read = async (binary: string) => ({
     ...await contents(lab, LAST_RELEASE.commit, extras, binary),
+    // Its spec gets the name of its volume.
+    [`/services/${notes.ID}`]: undefined,
     withStandby: await starts(lab, "clock_app"),
   });
   const before = await read(old);
@@ -207,6 +222,17 @@ async function walk(t: Deno.TestContext, lab: FleetLab, folder: string): Promise
   });
 
   await useStacks(t, lab, LAST_RELEASE.commit);
+
+  await t.step("an anonymous volume is recorded without a restart, and then lasts", async () => {
+    const isRecorded = async () =>
+      /[0-9a-f]{64} +h3 .*notes_app/.test(await lab.fleet("h1", "volume", "ls"));
+    await until("the volume is the app's data", isRecorded, 90_000, 1_000);
+    assert.deepEqual(await starts(lab, "notes_app"), notesBefore);
+    assert.doesNotMatch(await lab.fleet("h1", "repo", "ls"), /by hand/);
+    await lab.fleet("h1", "service", "update", "--force", "notes_app");
+    const lines = await lab.fleet("h1", "exec", "notes_app.1", "--", "cat", "/notes/all");
+    assert.equal(lines, "start\nstart\n");
+  });
 
   await t.step("a manager names unknown data, and keeps it", async () => {
     for (const host of ["h3", "h2", "h1"]) await stopUpgraded(lab.host(host).layout.dataDir);

@@ -15,6 +15,7 @@ import { stateFiles } from "@/src/adapters/host/data_directory.ts";
 import { DataKeys } from "@/src/adapters/host/data_keys.ts";
 import { RaftLogStore } from "@/src/adapters/sqlite/raft_log_store.ts";
 import { silentLogger } from "@/src/base/log.ts";
+import { isAnonymous } from "@/src/model/data/volume.ts";
 import { EDIT_LABEL } from "@/src/model/project_files/stored_edits.ts";
 import { until } from "../../support/until.ts";
 import { capture, type Output } from "@/src/adapters/lab_hosts/process.ts";
@@ -148,11 +149,14 @@ export async function contents(
   return found;
 }
 
-/** Leaves out the previous standby copies, because each new copy makes another one. */
+/**
+ * Leaves out the previous standby copies, because each new copy makes another one, and the anonymous
+ * volumes, which an upgraded leader adds.
+ */
 function volumeNames({ stdout }: Output): string[] {
   const lines = stdout.trim().split("\n").filter((line) => !line.endsWith("the previous copy"));
   assert.match(lines.join("\n"), /^rows\b/m);
-  return lines.map((line) => line.split(" ")[0]!);
+  return lines.map((line) => line.split(" ")[0]!).filter((name) => !isAnonymous(name));
 }
 
 /** Uses what the release has stored about its stacks. This changes {@link contents}. */
