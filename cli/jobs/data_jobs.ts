@@ -1,10 +1,9 @@
 /** Where the follower finds moves, backups, restores and checks. */
 import { FleetError } from "@/src/base/errors.ts";
 import { segment } from "@/src/client/query.ts";
-import { stackProgress, volumeProgress } from "@/src/features/backups/jobs/job_progress.model.ts";
+import { jobProgress } from "@/src/features/backups/jobs/job_progress.model.ts";
 import type {
   StackDataStatus,
-  StackJob,
   StackResult,
 } from "@/src/features/backups/records/model/stack_backup.ts";
 import { type JobName, type JobProgress, jobTitle } from "@/src/model/job.ts";
@@ -64,18 +63,23 @@ export const volumeJob = (context: VerbContext, name: string, id: string, Kind: 
     ...{ job: { Kind, Names: [name] }, id, path: volumePath(name) },
     read({ Job, ...volume }) {
       if (Job?.ID !== id) return [false, volume[LAST[Kind]]];
-      const { Step, ...rest } = volumeProgress({ ...Job, Kind });
+      const { Step, ...rest } = jobProgress({ ...Job, Kind });
       const bytes = Kind === "check" && context.env.stdout.isTTY && Job.Bytes;
       return [{ ...rest, Step: bytes ? `${Step} (${bytesText(bytes)})` : Step }, undefined];
     },
   });
 
-export const stackJob = (context: VerbContext, Stack: string, id: string, Kind: StackJob["Kind"]) =>
+export const stackJob = (
+  context: VerbContext,
+  Stack: string,
+  id: string,
+  Kind: "backup" | "restore",
+) =>
   dataJob<StackDataStatus, StackResult>(context, {
     ...{ job: { Kind, Stack }, id, path: `/fleet/stacks/${segment(Stack)}/data` },
     read: (
       { Job, ...last },
-    ) => [Job?.ID === id && stackProgress({ ...Job, Kind }), last[LAST[Kind]]],
+    ) => [Job?.ID === id && jobProgress({ ...Job, Kind }), last[LAST[Kind]]],
   });
 
 export const moveJob = (

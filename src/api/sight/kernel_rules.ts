@@ -92,6 +92,10 @@ function isSharedByLabel({ Spec }: Usable, { person, owns }: Sight): boolean {
 /** The entries of a removed object are hidden, because nothing tells its stack any more. */
 function isOwnEntry({ ObjectType, ObjectID = "", ObjectName }: Audit, sight: Sight): boolean {
   if (ObjectType === "stack" || ObjectType === "update") return sight.owns(ObjectName);
+  // A job goes by the name of its stack or volume.
+  if (ObjectType === "job") {
+    return sight.owns(ObjectName) || isWhollyVisible(sight, "volume", ObjectID);
+  }
   if (ObjectType === "user") return ObjectID === sight.person.id;
   const table = ObjectType === "terminal" ? "task" : ObjectType;
   const isOfMachines = ["cluster", "node", "audit"].includes(table);

@@ -17,7 +17,7 @@ export interface RunningJob extends Job {
   end(context: ControlContext): void;
 }
 
-type CancelMethodName = `stack.cancel${"" | "-job" | "-move"}` | `volume.cancel${"" | "-job"}`;
+type CancelMethodName = "job.cancel" | "stack.cancel" | "stack.cancel-move" | "volume.cancel";
 
 /** With `job`, it cancels only the job with this id. */
 export interface CancelMethod {
@@ -81,8 +81,13 @@ export function cancelling(
     );
     const [job] = kinds.flatMap((kind) => named.filter(({ Kind }) => Kind === kind));
     if (!job) throw none(name, context.tx);
-    if ("Refusal" in job.Cancel) throw new FleetError("conflict", job.Cancel.Refusal);
-    job.end(context);
-    return { effect: job.Cancel.Effect };
+    return cancel(context, job);
   };
+}
+
+/** @throws FleetError conflict if the job must finish */
+export function cancel(context: ControlContext, job: RunningJob): CancelMethod["result"] {
+  if ("Refusal" in job.Cancel) throw new FleetError("conflict", job.Cancel.Refusal);
+  job.end(context);
+  return { effect: job.Cancel.Effect };
 }

@@ -24,6 +24,7 @@ import {
   shownUrl,
 } from "@/src/features/volumes/replace/model/repository_access.ts";
 import { presentSnapshots } from "./restore/handlers/plan_query.ts";
+import { jobIdOfVolume } from "./jobs/core/running_jobs.ts";
 
 const PASSWORD_BYTES = 24;
 const newPassword = (): string =>
@@ -131,7 +132,8 @@ export const volumeBackupRoutes: readonly Route[] = [
     dashboard: "operator",
     async serve(c, { backend }) {
       const name = await dataNameOf(backend, c.req.param("name"), c.req.raw.signal);
-      await backend.call("volume.cancel-job", { name }, c.req.raw.signal);
+      const { value: job } = await backend.read((view) => jobIdOfVolume(view, name));
+      await backend.call("job.cancel", { name, job }, c.req.raw.signal);
       return c.body(null, 204);
     },
   }),
@@ -160,7 +162,7 @@ export const volumeBackupRoutes: readonly Route[] = [
  */
 function volumesOfBackup(view: View, jobId: string): string[] {
   return [...view.all("volume")]
-    .filter((volume) => volume.Job?.ID === jobId || volume.LastBackup?.ID === jobId)
+    .filter((volume) => volume.Reserved?.ID === jobId || volume.LastBackup?.ID === jobId)
     .map((volume) => volume.ID)
     .sort();
 }

@@ -37,14 +37,17 @@ import { FormerState } from "./records/model/former_state.ts";
 import { isFileOfFormerState } from "./restore/core/former_states.ts";
 import { migrations } from "./core/migrations.ts";
 import { withPresentFolders } from "./restore/core/moved_record.ts";
+import { JobRecord } from "./records/model/data_job.ts";
+import { dropJobRecords } from "./jobs/core/job_ends.ts";
 
 export const backups: Feature<OwnBackups> = {
   name: "backups",
-  tables: { backup: StackBackups, check: Checks, former: FormerState },
+  tables: { job: JobRecord, backup: StackBackups, check: Checks, former: FormerState },
   // The dashboard's pages reload when these tables change.
   liveTables: ["check"],
   migrations,
   methods,
+  audited: { job: "name" },
   sight,
   problems: (view, nowMs) => [
     ...volumeProblems(view, nowMs),
@@ -74,6 +77,7 @@ export const backups: Feature<OwnBackups> = {
   // A cluster that has come from a backup cannot trust its records of jobs and saved data.
   afterRestore(tx) {
     dropStackJobs(tx);
+    dropJobRecords(tx);
     dropCheck(tx);
     doubtVolumes(tx);
   },

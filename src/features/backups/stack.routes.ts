@@ -18,6 +18,7 @@ import {
 import { backupsOf, stackBackups } from "./restore/handlers/list_backups.ts";
 import { stackIn } from "@/src/api/routes/lookup.ts";
 import { undoRestore } from "./restore/handlers/undo_request.ts";
+import { jobIdOfStack } from "./jobs/core/running_jobs.ts";
 
 declare module "@/src/api/routes/parts.ts" {
   interface FeatureParts {
@@ -106,7 +107,9 @@ export const stackDataRoutes: readonly Route[] = [
     sight: "stack",
     dashboard: "operator",
     async serve(c, { own }) {
-      await own.call("stack.cancel-job", { name: stackIn(c) }, c.req.raw.signal);
+      const name = stackIn(c);
+      const { value: job } = await own.read((view) => jobIdOfStack(view, name));
+      await own.call("job.cancel", { name, job }, c.req.raw.signal);
       return c.body(null, 204);
     },
   }),

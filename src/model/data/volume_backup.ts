@@ -96,7 +96,7 @@ export const MissingPart = obj({
 });
 export type MissingPart = Infer<typeof MissingPart>;
 
-const JOB_KINDS = ["backup", "restore", "check"] as const;
+export const JOB_KINDS = ["backup", "restore", "check"] as const;
 export type JobKind = typeof JOB_KINDS[number];
 
 /**
@@ -143,7 +143,7 @@ export const VolumeJob = obj({
   Bytes: opt(int),
   Total: opt(int),
   /**
-   * A job with these three fields is a {@link StackReservation}. `Stack` is its stack, `Nodes` are
+   * A job with these three fields is a {@link JobReservation}. `Stack` is its stack, `Nodes` are
    * its `Stops`, and `OfUpdate` is set if its kind is `update`.
    */
   Stack: opt(str),
@@ -152,11 +152,12 @@ export const VolumeJob = obj({
 });
 export type VolumeJob = Infer<typeof VolumeJob>;
 
-/** Keeps other work away from a volume during the job `ID` of a whole stack. */
-export const StackReservation = obj({
+/** Keeps other work away from a volume during the job `ID`. */
+export const JobReservation = obj({
   ID: str,
-  Kind: oneOf(["update", "backup", "restore"]),
-  Stack: str,
+  Kind: oneOf(["update", ...JOB_KINDS]),
+  /** Set for the job of a whole stack. */
+  Stack: opt(str),
   StartedAt: str,
   /** One of the nodes on which the job works with the data. */
   NodeID: str,
@@ -167,7 +168,7 @@ export const StackReservation = obj({
   /** Set if the job restores the data: the slots that use it afterwards. */
   Slots: opt(list(str)),
 });
-export type StackReservation = Infer<typeof StackReservation>;
+export type JobReservation = Infer<typeof JobReservation>;
 
 /** What a backup lacks. */
 export const BackupGaps = obj({
@@ -238,7 +239,7 @@ export const backupFields = {
   Awaited: opt(list(AwaitedData)),
   BackupPlan: opt(BackupPlan),
   Job: opt(VolumeJob),
-  Reserved: opt(StackReservation),
+  Reserved: opt(JobReservation),
   LastBackup: opt(JobResult),
   /** The last successful backup, if a later one has failed. */
   GoodBackup: opt(JobResult),

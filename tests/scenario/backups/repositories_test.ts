@@ -43,7 +43,7 @@ async function withDisks() {
     async backUp(): Promise<string | undefined> {
       await world.ask(`${SHOP}/backup`, {});
       await world.clock.advance(1_000);
-      assert.equal(world.state().Job, undefined);
+      assert.equal(world.job(), undefined);
       return world.state().LastBackup!.Problem;
     },
   };

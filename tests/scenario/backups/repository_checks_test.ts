@@ -154,10 +154,10 @@ Deno.test("a repair and backups take turns, also under a new leader", async () =
   await world.lead();
   await world.clock.advance(5_000);
   await world.backUp();
-  assert.equal(world.state().Job?.Phase, "wait");
+  assert.equal(world.job()?.Phase, "wait");
   await repair();
   await world.clock.advance(10_000);
-  assert.deepEqual([world.state().Job, world.state().LastBackup!.Problem], [undefined, undefined]);
+  assert.deepEqual([world.job(), world.state().LastBackup!.Problem], [undefined, undefined]);
   assert.deepEqual((await world.ask(`${REPOSITORY}/check`)).Answer, { ID });
   const given = () => (world.requests.get("backup-forget") as { given?: string[] }).given;
   assert.deepEqual(given(), []);

@@ -44,15 +44,17 @@ class Cluster extends DataCluster {
   backUp(wish: { name?: string; nodeId?: string; scheduled?: boolean } = {}): void {
     const { name = "data" } = wish;
     const { id } = this.perform("volume.start-job", { ...wish, name, kind: "backup" });
-    const { NodeID: Node, Names = [name] } = this.volume(name).Job ?? {};
-    if (Node === undefined) return;
+    const parts = this.store.get("job", id)?.Parts;
+    if (!parts) return;
+    const Node = parts[0]!.NodeID;
+    const Names = parts.map(({ Name }) => Name);
     const ID = `${String(this.snapshots.length).padStart(7, "0")}${Node.at(-1)}`;
     this.snapshots.unshift(...Names.map((Volume) => ({
       ...{ ID, Volume, Node, Time: timeText(this.nowMs) },
       With: Names.filter((other) => other !== Volume),
       Slots: slotsOn(this.store, Volume, Node),
     })));
-    this.perform("volume.job-ended", { name, id, result: { Snapshot: ID } });
+    this.perform("job.ended", { id, result: { Backup: ID } });
   }
 
   /** Lets a day pass, and returns the nodes whose data the schedule has saved. */
@@ -320,9 +322,9 @@ Deno.test("only a restore of all its data follows a restore that is stuck halfwa
   cluster.lose("n1");
   const [next] = cluster.plan().restores;
   assert.throws(() => cluster.begin({ ...next!, Parts: next!.Parts.slice(1) }), /runs already/);
-  cluster.begin(next!);
+  const { id } = cluster.begin(next!);
   assert.throws(
-    () => cluster.perform("volume.cancel-job", { name: "wal" }),
+    () => cluster.perform("job.cancel", { name: "wal", job: id }),
     /has begun to replace/,
   );
   cluster.setNodeState("n1", "ready");

@@ -19,7 +19,7 @@ import { SHOP, shopFile, stackDataWorld } from "../volumes/stack_data_world.ts";
 import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
 import { until } from "../../support/until.ts";
 import { timeText } from "@/src/model/meta.ts";
-import { storeStackJob } from "@/src/features/backups/records/core/stack_records.ts";
+import { storeJob } from "@/src/features/backups/jobs/core/job_records.ts";
 import { hasPendingBackups } from "@/src/features/backups/checks/core/due_checks.ts";
 import { hasRepositoryJob } from "@/src/features/backups/recovery/leader/repository_events.ts";
 
@@ -437,12 +437,12 @@ Deno.test("the backup of an app whose parts have no records runs, and holds up c
   const StartedAt = timeText(world.clock.now());
   const job = { ID: "j", Kind: "backup", StartedAt, Author: "", Phase: "wait", Parts } as const;
   const release = world.hold("h2 backup-read");
-  world.write((tx) => storeStackJob(tx, "site", job));
+  world.write((tx) => storeJob(tx, { ...job, Stack: "site" }));
   await world.clock.settle();
   assert.deepEqual([hasPendingBackups(world.store), hasRepositoryJob(world.store)], [true, true]);
   await release();
-  const { Job, GoodBackup } = world.store.get("backup", "site")!;
-  assert.deepEqual([Job, GoodBackup?.Names], [undefined, ["/srv/site/html"]]);
+  const { GoodBackup } = world.store.get("backup", "site")!;
+  assert.deepEqual([world.store.count("job"), GoodBackup?.Names], [0, ["/srv/site/html"]]);
 });
 
 Deno.test("a backup notes which data had files", async () => {

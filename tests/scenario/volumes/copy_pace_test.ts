@@ -31,10 +31,10 @@ for (const stop of ["false", "true"]) {
 
       const backups = new Set<string>();
       for (let second = 0; second < 120; second++) {
-        const { Job, LastBackup } = volume();
+        const { Reserved, LastBackup } = volume();
         assert.equal(LastBackup?.Problem, undefined);
         if (LastBackup) backups.add(LastBackup.ID);
-        if (!Job) {
+        if (!Reserved) {
           await world.passWhile(world.call("volume.start-job", { name: "data", kind: "backup" }));
         }
         await cluster.pass(1_000);

@@ -25,6 +25,7 @@ import { recordStalls } from "@/src/features/jobs/record_stalls.leader.ts";
 import { RepositoryChecks } from "@/src/features/backups/checks/leader/run_checks.ts";
 import { readProject } from "@/src/core/stack/load/pasted_project.ts";
 import { OWN_LEVELS } from "@/src/model/upgrade/format.ts";
+import { jobOfStack } from "@/src/features/backups/records/model/data_job.ts";
 
 export const SHOP = "/fleet/stacks/shop";
 
@@ -204,6 +205,7 @@ export async function stackDataWorld(beforeCall: () => void = () => {}) {
     flaws,
     backend,
     state: () => store.get("backup", "shop")!,
+    job: () => jobOfStack(store, "shop"),
     record: (): StackRecord => JSON.parse(backups.at(-1)!.text),
     image: () => store.byName("service", "shop_app")?.Spec.TaskTemplate?.ContainerSpec?.Image,
     homes: (name: string) =>
@@ -224,6 +226,7 @@ export async function stackDataWorld(beforeCall: () => void = () => {}) {
       before.set(step, () => Promise.reject(new FleetError("invalid", text))),
     change: (id: string, change: (node: Node) => Partial<Node>) =>
       write((tx) => tx.update("node", { ...tx.get("node", id)!, ...change(tx.get("node", id)!) })),
+    stopLeading: () => leading.abort(),
     [Symbol.dispose]: () => leading.abort(),
   };
 }

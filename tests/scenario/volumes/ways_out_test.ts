@@ -28,7 +28,7 @@ class Cluster extends DataCluster {
 
   backUp(): void {
     const { id } = this.perform("volume.start-job", { name: "data", kind: "backup", nodeId: "n1" });
-    this.perform("volume.job-ended", { name: "data", id, result: { Snapshot: "11111111" } });
+    this.perform("job.ended", { id, result: { Backup: "11111111" } });
   }
 
   setAside(Time: string, more: Partial<AsideData> = {}, names = BOTH): void {

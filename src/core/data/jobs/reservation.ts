@@ -1,10 +1,10 @@
 /**
  * Gives one form to the three ways in which a volume's record stores a reservation: as `Reserved`
- * (a job of a whole stack), as `Job` or as `Move`.
+ * or `Job`, or as `Move`.
  */
 import { busyWith, type JobName } from "../../../model/job.ts";
 import type { Volume, VolumeMove } from "../../../model/data/volume.ts";
-import type { StackReservation, VolumeJob } from "../../../model/data/volume_backup.ts";
+import type { JobReservation, VolumeJob } from "../../../model/data/volume_backup.ts";
 import { placeOfSlot } from "../location/places.ts";
 import { serviceOfSlot } from "../location/task_data.ts";
 
@@ -12,7 +12,7 @@ import { serviceOfSlot } from "../location/task_data.ts";
  * `Waits` is set until the job has its turn. Only a restore has `Slots`: the replicas, such as
  * `db.1`, that will use the restored data.
  */
-type Reservation = Omit<StackReservation, "Kind" | "Stack"> & Pick<JobName, "Kind" | "Stack">;
+type Reservation = Omit<JobReservation, "Kind" | "Stack"> & Pick<JobName, "Kind" | "Stack">;
 
 /** The job that the volume is busy with; undefined if there is none. */
 export function reservationOf(volume: Volume | undefined): Reservation | undefined {
@@ -45,13 +45,14 @@ function reservationOfJob(volume: Volume, job: VolumeJob): Reservation {
 }
 
 /**
- * A stack's reservation as the job that a volume's details show. `Replacing` says that the tasks
+ * A reservation as the job that a volume's details show. `Replacing` says that the tasks
  * stay stopped, because some data may be replaced already.
  */
-export function asVolumeJob({ Kind, Waits, Stops, ...common }: StackReservation): VolumeJob {
+export function asVolumeJob({ Kind, Waits, Stops, ...common }: JobReservation): VolumeJob {
+  const kindOfUpdate = common.Slots ? "restore" : "backup";
   const running: VolumeJob = {
     ...common,
-    Kind: common.Slots ? "restore" : "backup",
+    Kind: Kind === "update" ? kindOfUpdate : Kind,
     Phase: Waits ? "wait" : "run",
   };
   const job: VolumeJob = Stops ? { ...running, Phase: "stop", Nodes: Stops } : running;

@@ -4,6 +4,14 @@ import { volumeBackupCheck } from "../records/model/volume_backup_check.ts";
 
 export const lookups: BackupLookups = {
   knowsStack: (view, stack) => view.get("backup", stack) !== undefined,
+  progressOf(view, jobId) {
+    const { Bytes, Replacing, Problem } = view.get("job", jobId) ?? {};
+    return {
+      ...(Bytes !== undefined && { Bytes }),
+      ...(Replacing && { Replacing }),
+      ...(Problem !== undefined && { Problem }),
+    };
+  },
   leftOut: (view) => new Set([...view.all("backup")].flatMap(({ Exclude = [] }) => Exclude)),
   checkOf: volumeBackupCheck,
 };

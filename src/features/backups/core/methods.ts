@@ -1,5 +1,4 @@
 /** The control methods of backups: their arguments and results, and the function of each. */
-import { FleetError } from "@/src/base/errors.ts";
 import {
   recordKey,
   recordKeysRemoved,
@@ -10,7 +9,7 @@ import {
   setRepository,
 } from "../repository/core/repositories.ts";
 import { planBackups } from "../schedules/core/backup_plans.ts";
-import { endJob, progressJob } from "../jobs/core/volume_job_ends.ts";
+import { endVolumeRestore, progressJob } from "../jobs/core/volume_job_ends.ts";
 import { startJob } from "./volume_jobs.ts";
 import type { BackupPlan, JobKind, JobResult, VolumeJob } from "@/src/model/data/volume_backup.ts";
 import type { PastTask } from "@/src/model/tasks/past_task.ts";
@@ -18,17 +17,13 @@ import type { Handlers } from "@/src/core/control/feature.ts";
 import type { ServicesToRestore } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import type { NodesKey } from "../repository/model/backup_repository.ts";
 import type { RestorePart } from "../records/model/snapshot.ts";
-import type { StackJob, StackResult } from "../records/model/stack_backup.ts";
+import type { StackResult } from "../records/model/stack_backup.ts";
 import { planStackBackups } from "../schedules/core/stack_backup_plan.ts";
 import { endStackJob } from "../jobs/core/stack_job_ends.ts";
 import { progressWithFormerState } from "../restore/core/former_states.ts";
 import { startStackBackup } from "../save/core/start_stack_backup.ts";
 import { startStackRestore } from "../restore/core/start_stack_restore.ts";
-import { findVolume } from "@/src/features/volumes/inventory/core/volume_records.ts";
-import { cancelling, type CancelMethod } from "@/src/core/control/jobs.ts";
-import { dataTitle } from "@/src/model/data/task_data.ts";
-import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
-import { busyWith } from "@/src/model/job.ts";
+import type { CancelMethod } from "@/src/core/control/jobs.ts";
 import {
   cancelCheck,
   endCheck,
@@ -40,6 +35,11 @@ import {
 import type { Inventory, RepositoryCheck } from "../records/model/repository_check.ts";
 import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
 import type { Blank } from "@/src/model/data/blank_data.ts";
+import type { JobChange, StackJob } from "../records/model/data_job.ts";
+import { endJob } from "../jobs/core/job_ends.ts";
+import { storeJob, withChange } from "../jobs/core/job_records.ts";
+import { putStackBackups } from "../records/core/stack_records.ts";
+import { cancelJob } from "../jobs/core/running_jobs.ts";
 
 interface Methods {
   /** Sets the repository for backups of volumes. */
@@ -135,7 +135,6 @@ interface Methods {
     };
     result: null;
   };
-  "volume.cancel-job": CancelMethod;
   /** Changes the schedule of a stack or of `ALL_STACKS`, and the data that backups leave out. */
   "stack.plan-backups": {
     args: {
@@ -170,8 +169,7 @@ interface Methods {
     result: { id: string };
   };
   /**
-   * Records the progress of a stack's backup or restore. The result is false if the job has ended.
-   * A backup keeps the tasks that use the data in `stopped` stopped.
+   * Records the progress of a stack's restore. The result is false if the job has ended.
    */
   "stack.job-progress": {
     args: {
@@ -180,9 +178,6 @@ interface Methods {
       job: Partial<
         Pick<StackJob, "Phase" | "Bytes" | "Problem" | "Replacing" | "Note" | "Unrestored">
       >;
-      stopped?: readonly StackPart[];
-      /** What a backup has read of the excluded data. */
-      blanks?: readonly Blank[];
     };
     result: boolean;
   };
@@ -191,8 +186,6 @@ interface Methods {
       name: string;
       id: string;
       result: Partial<Omit<StackResult, "ID" | "At">>;
-      /** The volumes and folders that a backup has saved on each node, with their snapshots. */
-      saved?: readonly StackPart[];
       /** What runs after a restore. */
       revival?: ServicesToRestore;
       /** The excluded data that a restore makes again if it is lost. */
@@ -200,7 +193,26 @@ interface Methods {
     };
     result: null;
   };
-  "stack.cancel-job": CancelMethod;
+  /** Records what a backup has read of the data that it leaves out. */
+  "stack.blanks": { args: { name: string; blanks: readonly Blank[] }; result: null };
+  /** Does nothing if the job has ended. A backup keeps the tasks of the parts `stopped` stopped. */
+  "job.progress": {
+    args: { id: string; change: JobChange; stopped?: readonly StackPart[] };
+    result: null;
+  };
+  "job.ended": {
+    args: {
+      id: string;
+      result: Partial<Omit<StackResult, "ID">>;
+      /** Set if the job has failed at a snapshot that cannot be read. */
+      isUnread?: boolean;
+      /** The parts that a backup has saved, with their snapshots. The default is all of the job's. */
+      parts?: readonly StackPart[];
+    };
+    result: null;
+  };
+  /** Cancels the job with the id `job`. `name` is its stack or volume, for the audit log. */
+  "job.cancel": CancelMethod;
   /** These two change nothing. They put a download, or a restore of a path, into the audit log. */
   "stack.download": { args: { name: string }; result: null };
   "stack.restore-path": { args: { name: string }; result: null };
@@ -209,8 +221,6 @@ interface Methods {
 declare module "@/src/core/control/methods.ts" {
   interface ControlMethods extends Methods {}
 }
-
-const notFound = (text: string): FleetError => new FleetError("not-found", text);
 
 export const methods: Handlers<keyof Methods> = {
   "repository.set": setRepository,
@@ -229,23 +239,23 @@ export const methods: Handlers<keyof Methods> = {
   "volume.plan-backups": planBackups,
   "volume.start-job": startJob,
   "volume.job-progress": progressJob,
-  "volume.job-ended": endJob,
-  "volume.cancel-job": cancelling("volume", ["backup", "restore", "check"], (name, view) => {
-    const job = reservationOf(findVolume(view, name));
-    return job?.Kind === "update"
-      ? busyWith(job)
-      : notFound(`no backup, restore or check of ${dataTitle(name)} is running`);
-  }),
+  "volume.job-ended": endVolumeRestore,
   "stack.plan-backups": planStackBackups,
   "stack.backup": startStackBackup,
   "stack.restore": startStackRestore,
   "stack.job-progress": progressWithFormerState,
   "stack.job-ended": endStackJob,
-  "stack.cancel-job": cancelling(
-    "stack",
-    ["backup", "restore"],
-    (name) => notFound(`no backup or restore of ${name} is running`),
-  ),
+  "stack.blanks"({ tx }, { name, blanks }) {
+    putStackBackups(tx, name, { Blanks: blanks });
+    return null;
+  },
+  "job.progress"({ tx, nowMs }, { id, change, stopped }) {
+    const job = tx.get("job", id);
+    if (job) storeJob(tx, withChange(job, change, nowMs), stopped);
+    return null;
+  },
+  "job.ended": endJob,
+  "job.cancel": cancelJob,
   "stack.download": () => null,
   "stack.restore-path": () => null,
 };

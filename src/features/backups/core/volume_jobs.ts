@@ -1,33 +1,32 @@
 /**
  * Starts the jobs that back up, restore and check single volumes. Starting only checks the request
- * and stores the job in the volumes' records; the leader then carries it out.
+ * and stores the job; the leader then carries it out.
  */
 import { FleetError } from "@/src/base/errors.ts";
-import { timeText } from "@/src/model/meta.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
 import { goodBackup } from "@/src/core/data/jobs/backup_state.ts";
 import { nodesForBackups, noRepository } from "../repository/core/repository_access.ts";
-import type { ControlContext } from "@/src/core/control/context.ts";
+import type { Asker, ControlContext } from "@/src/core/control/context.ts";
 import { findCluster } from "@/src/core/control/lookup.ts";
 import { checkIdle } from "@/src/core/data/jobs/reservation.ts";
 import { checkedSnapshot, checkName } from "../jobs/core/job_checks.ts";
-import { type JobRequest, type NewJob, volumeToFill } from "../jobs/core/new_job.ts";
 import { startBackup } from "../save/core/start_backup.ts";
 import { startRestore } from "../restore/core/start_restore.ts";
 import { workingNode } from "@/src/features/volumes/jobs/core/job_checks.ts";
+import { type NewJob, newJob, storeJob, volumeToFill } from "../jobs/core/job_records.ts";
+import type { ControlArgs } from "@/src/core/control/methods.ts";
 
 /**
  * Starts a job that backs up a task's data, restores it, or verifies its backup.
  * @throws FleetError conflict, invalid, not-found, unavailable
  */
-export function startJob(context: ControlContext, request: JobRequest): { id: string } {
-  const job: NewJob = {
-    ID: context.newId(),
-    Kind: request.kind,
-    StartedAt: timeText(context.nowMs),
-    Phase: "wait",
-  };
+export function startJob(
+  context: ControlContext,
+  request: ControlArgs<"volume.start-job">,
+  asker?: Asker,
+): { id: string } {
+  const job = newJob(context, request.kind, asker);
   if (request.kind === "backup") startBackup(context, request, job);
   else if (request.kind === "restore") startRestore(context, request, job);
   else startCheck(context, request, job);
@@ -36,7 +35,7 @@ export function startJob(context: ControlContext, request: JobRequest): { id: st
 
 function startCheck(
   context: ControlContext,
-  { name, nodeId, snapshot }: JobRequest,
+  { name, nodeId, snapshot }: ControlArgs<"volume.start-job">,
   job: NewJob,
 ): void {
   const { tx } = context;
@@ -46,7 +45,7 @@ function startCheck(
   checkIdle(volume);
   const Snapshot = checkedSnapshot(snapshot);
   const { ID: NodeID } = workingNode(tx, nodeId ?? nodeForCheck(tx, volume));
-  tx.update("volume", { ...volume, Job: { ...job, NodeID, Snapshot } });
+  storeJob(tx, { ...job, Parts: [{ Name: name, NodeID, Slots: [], Snapshot }] });
 }
 
 /**

@@ -2,7 +2,7 @@
  * What one backup, restore or check needs while this leader carries it out: its connection to the
  * nodes, its limits, and the removal of a stale restic lock before a retry.
  */
-import { factsOf } from "@/src/base/errors.ts";
+import { factsOf, FleetError } from "@/src/base/errors.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import type { Leader } from "@/src/roles/manager/cluster_work.ts";
 import { nodesForBackups, repositoryAccess } from "../repository/core/repository_access.ts";
@@ -11,6 +11,9 @@ import type { JobLimits, JobLink } from "@/src/features/volumes/jobs/job_link.ca
 import { noteFailure, type VolumeWork } from "@/src/features/volumes/jobs/volume_work.leader.ts";
 import type { RecordSeal } from "../records/model/stack_backup.ts";
 import type { readProject } from "@/src/core/stack/load/pasted_project.ts";
+import type { ArgsOf } from "@/src/model/calls/node_call.ts";
+import type { DataJob, JobChange } from "../records/model/data_job.ts";
+import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
 
 export const RETRY_MS = 5_000;
 const LIMITS: JobLimits = { attempts: 5, retryMs: RETRY_MS, stopMs: 3 * 60_000 };
@@ -52,3 +55,35 @@ export const jobRun = (
     }
   },
 });
+
+/**
+ * Names the stack or volume that was just saved, and its `keep` rules. `isFull` says that the
+ * backup has failed, because the repository has no room left.
+ */
+export type TidyRequest = ArgsOf<typeof BACKUP_CALLS["backup-tidy"]>;
+
+/** What the steps of a stored job get. */
+export interface StepContext extends JobRun {
+  readonly id: string;
+  /** The job as the store has it now. @throws once the job or the leadership has ended */
+  job(): DataJob;
+  /** @param stopped the parts whose tasks a backup keeps stopped */
+  storeProgress(change: JobChange, stopped?: readonly StackPart[]): Promise<unknown>;
+  /** Removes old snapshots. Returns undefined on success, and otherwise why they stay. */
+  tidy(nodeId: string, request: TidyRequest): Promise<string | undefined>;
+}
+
+export function stepContext(run: JobRun, id: string, tidy: StepContext["tidy"]): StepContext {
+  return {
+    ...run,
+    id,
+    tidy,
+    job() {
+      run.signal.throwIfAborted();
+      const job = run.store.get("job", id);
+      if (!job) throw new FleetError("canceled", "the job has ended");
+      return job;
+    },
+    storeProgress: (change, stopped = []) => run.perform("job.progress", { id, change, stopped }),
+  };
+}

@@ -3,23 +3,16 @@
  * keep. Once a week the node also prunes the repository, which frees the room of their data.
  */
 import { callNode } from "@/src/model/calls/call_node.ts";
-import type { ArgsOf } from "@/src/model/calls/node_call.ts";
 import { backedUp, planOf } from "../schedules/core/stack_schedules.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import { BACKUP_CALLS } from "../repository/model/backup_calls.ts";
 import { retrying } from "@/src/features/volumes/jobs/job_link.calls.ts";
 import { removingBackups } from "../checks/leader/removed_backups.ts";
-import type { JobRun } from "../jobs/job_run.leader.ts";
+import type { JobRun, TidyRequest } from "../jobs/job_run.leader.ts";
 import { currentCheck } from "../records/model/repository_check.ts";
 import type { BackupRepository } from "@/src/model/data/volume_backup.ts";
 
 const PRUNE_EVERY_MS = 7 * 24 * 60 * 60_000;
-
-/**
- * Names the stack or volume that was just saved, and its `keep` rules. `isFull` says that the
- * backup has failed, because the repository has no room left.
- */
-export type TidyRequest = ArgsOf<typeof BACKUP_CALLS["backup-tidy"]>;
 
 interface Removal {
   /** The backup's job. */

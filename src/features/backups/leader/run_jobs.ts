@@ -1,37 +1,37 @@
 /**
- * The leader's queue of backups, restores and checks of snapshots: starts the jobs that are due,
- * and limits how many run at once. It also decides whether a backup may end with "tidying", the
- * removal of old snapshots.
+ * Hands the backups, restores and checks of snapshots to a runner, and orders the backups that are
+ * due. It also decides whether a backup may end with "tidying", the removal of old snapshots.
  */
 import { sleep, untilBeat } from "@/src/base/clock.ts";
-import { messageOf } from "@/src/base/errors.ts";
+import { factsOf, messageOf } from "@/src/base/errors.ts";
 import { dueBackups, isBackupDue } from "../schedules/core/due_backups.ts";
 import { dueStacks } from "../schedules/core/stack_schedules.ts";
 import { clusterOf } from "@/src/model/view.ts";
-import type { JobKind, VolumeJob } from "@/src/model/data/volume_backup.ts";
-import { type JobRun, jobRun, RETRY_MS, type StackTools } from "../jobs/job_run.leader.ts";
+import {
+  type JobRun,
+  jobRun,
+  type StackTools,
+  type StepContext,
+  stepContext,
+  type TidyRequest,
+} from "../jobs/job_run.leader.ts";
 import { MendedParts } from "../save/leader/mended_parts.ts";
 import { noteFailure, type VolumeWork } from "@/src/features/volumes/jobs/volume_work.leader.ts";
 import type { CallWatch } from "@/src/model/calls/call_node.ts";
 import { REPAIR } from "../records/model/damage_words.ts";
 import { currentCheck } from "../records/model/repository_check.ts";
-import { removeOldBackups, type TidyRequest } from "./remove_old_backups.ts";
-import { concernsQueue, type QueuedJob, queueOf } from "./queued_jobs.ts";
-import { type JobQueue, runStackJob, runVolumeJob } from "./run_one_job.ts";
+import { removeOldBackups } from "./remove_old_backups.ts";
+import type { DataJob } from "../records/model/data_job.ts";
+import { jobTitle } from "@/src/model/job.ts";
+import { type JobRecords, JobRunner } from "@/src/roles/manager/job_runner.ts";
+import { namesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
+import { backupJob } from "../save/leader/backup_steps.ts";
+import { checkJob } from "./check_snapshot.ts";
+import { concernsJobs, restoreJob, storedRestores } from "./run_one_job.ts";
 
 const POLL_EVERY_MS = 10_000;
-/**
- * Maximum number of concurrent jobs of each kind. Only one backup runs at a time, because each
- * backup ends with the removal of old snapshots, which needs exclusive use of the repository.
- */
-const MAX_AT_ONCE: Readonly<Record<JobKind, number>> = { backup: 1, restore: 4, check: 1 };
 /** How often {@link VolumeBackups.alone} checks whether the running backup has ended. */
 const WAIT_POLL_MS = 2_000;
-
-interface Running {
-  readonly kind: JobKind;
-  readonly control: AbortController;
-}
 
 /**
  * Runs the backup, restore and check jobs that are recorded in the store. Also starts scheduled
@@ -40,8 +40,7 @@ interface Running {
 export class VolumeBackups {
   readonly #work: VolumeWork;
   readonly #tools: StackTools;
-  /** The jobs that this leader works on now, by id. */
-  readonly #running = new Map<string, Running>();
+  readonly #runner: JobRunner<DataJob, StepContext>;
   /** Aborted when this node stops being the leader. */
   #leading: AbortSignal = AbortSignal.abort();
   /**
@@ -49,8 +48,6 @@ export class VolumeBackups {
    * because those jobs need the repository.
    */
   #tidying: AbortController | undefined;
-  /** Set while no job may start, because the work of {@link alone} locks the repository. */
-  #isQueuePaused = false;
   /** Watches the data that a backup could not save, and starts a backup once it can be saved. */
   readonly #mended = new MendedParts();
   /** Set when a job could not read its backup. See {@link takeSuspicion}. */
@@ -70,14 +67,45 @@ export class VolumeBackups {
     this.#saveState = saveState;
     this.#work = work;
     this.#tools = tools;
+    const restore = restoreJob(() => this.#hasMetDamage = true);
+    this.#runner = new JobRunner<DataJob, StepContext>({
+      clock: work.options.clock,
+      logger: work.options.logger,
+      kinds: { backup: backupJob, restore, check: checkJob },
+      records: this.#records(),
+      contextOf: (job, signal) => this.#contextOf(job, signal),
+    });
   }
 
-  /**
-   * What a job's steps need: the store, the link to the nodes, and the signals that end the job.
-   */
-  #runOf(job: Pick<VolumeJob, "ID" | "Kind">, signal: AbortSignal, stack?: string): JobRun {
-    const fields = { ...this.#tools, signal, stack, leading: this.#leading };
-    return jobRun(this.#work.of(job), fields);
+  #records(): JobRecords<DataJob> {
+    const { store, perform, logger } = this.#work.options;
+    return {
+      list: () => [...store.all("job"), ...storedRestores(store)],
+      async begin({ ID: id }) {
+        if (store.get("job", id)?.Phase !== "wait") return;
+        await perform("job.progress", { id, change: { Phase: "run" } });
+      },
+      async noteProblem({ ID: id }, Problem) {
+        if (store.get("job", id)?.Problem === Problem) return;
+        await perform("job.progress", { id, change: { Problem } });
+      },
+      fail: async (job, error) => {
+        const Problem = messageOf(error);
+        const title = jobTitle({ ...job, Names: namesOf(job.Parts) });
+        logger.log("warn", "a job failed", { job: title, error: Problem });
+        // `isUnread` marks the error of a snapshot that cannot be read.
+        const isUnread = factsOf(error)?.isUnread ?? false;
+        if (isUnread && job.Kind !== "check") this.#hasMetDamage = true;
+        await perform("job.ended", { id: job.ID, result: { Problem }, isUnread });
+      },
+    };
+  }
+
+  #contextOf(job: DataJob, signal: AbortSignal): StepContext {
+    this.#tidying?.abort();
+    const fields = { ...this.#tools, signal, stack: job.Stack, leading: this.#leading };
+    const run = jobRun(this.#work.of(job), fields);
+    return stepContext(run, job.ID, (nodeId, request) => this.#tidy(run, nodeId, request));
   }
 
   /** Runs the queue and the schedules until `signal` says that this manager no longer leads. */
@@ -85,8 +113,8 @@ export class VolumeBackups {
     this.#leading = signal;
     const { store, clock } = this.#work.options;
     const unsubscribe = store.onApply((changes) => {
-      if (changes.some(concernsQueue)) this.#syncWithStore(signal);
-    }, ["volume", "backup"]);
+      if (changes.some(concernsJobs)) this.#runner.sync();
+    }, ["job", "volume", "backup"]);
     let cancelTimer = () => {};
     const pollSchedules = () => {
       this.#startDue().catch((error: unknown) =>
@@ -98,25 +126,20 @@ export class VolumeBackups {
     signal.addEventListener("abort", () => {
       unsubscribe();
       cancelTimer();
-      for (const { control } of this.#running.values()) control.abort();
     }, { once: true });
-    this.#syncWithStore(signal);
+    this.#runner.start(signal);
     cancelTimer = clock.after(POLL_EVERY_MS, pollSchedules);
   }
 
   /** Runs work that locks the repository, once no backup runs. New jobs wait for its end. */
-  async alone(work: () => Promise<unknown>, signal: AbortSignal): Promise<void> {
-    this.#isQueuePaused = true;
-    try {
+  alone(work: () => Promise<unknown>, signal: AbortSignal): Promise<void> {
+    return this.#runner.paused(async () => {
       // A restore takes no lock, and may be stuck until this work is done.
-      while (this.#running.values().some(({ kind }) => kind === "backup")) {
+      while (this.#runner.count("backup") > 0) {
         await sleep(this.#work.options.clock, WAIT_POLL_MS, signal);
       }
       await work();
-    } finally {
-      this.#isQueuePaused = false;
-      this.#syncWithStore(this.#leading);
-    }
+    });
   }
 
   /** Whether a restore has failed at damaged data since the last call. */
@@ -126,7 +149,7 @@ export class VolumeBackups {
     return hasMetDamage;
   }
 
-  /** Stores a job for each backup that is due. `#syncWithStore` then starts it. */
+  /** Stores a job for each backup that is due. The runner then starts it. */
   async #startDue(): Promise<void> {
     const { store, clock, perform, logger } = this.#work.options;
     // One refusal must not hold up the other backups.
@@ -149,50 +172,6 @@ export class VolumeBackups {
     );
   }
 
-  /** Aborts cancelled jobs, and starts waiting jobs, oldest first. */
-  #syncWithStore(signal: AbortSignal): void {
-    if (signal.aborted) return;
-    const queue = queueOf(this.#work.options.store);
-    const storedIds = new Set(queue.map((job) => job.ID));
-    for (const [id, { control }] of this.#running) {
-      if (!storedIds.has(id)) control.abort();
-    }
-    if (this.#isQueuePaused) return;
-    for (const job of queue) {
-      const sameKind = [...this.#running.values()].filter(({ kind }) => kind === job.Kind);
-      if (this.#running.has(job.ID) || sameKind.length >= MAX_AT_ONCE[job.Kind]) continue;
-      this.#startJob(job, signal);
-    }
-  }
-
-  #startJob(job: QueuedJob, leading: AbortSignal): void {
-    const control = new AbortController();
-    this.#running.set(job.ID, { kind: job.Kind, control });
-    this.#tidying?.abort();
-    const queue: JobQueue = {
-      work: this.#work,
-      runOf: this.#runOf.bind(this),
-      tidy: this.#tidy.bind(this),
-      noteDamage: () => {
-        this.#hasMetDamage = true;
-      },
-    };
-    const { store } = this.#work.options;
-    const done = job.table === "volume"
-      ? runVolumeJob(queue, job.name, store.get("volume", job.name)!.Job!, control.signal)
-      : runStackJob(queue, job.name, job.ID, control.signal);
-    done.catch(async (error: unknown) => {
-      noteFailure(this.#work.options, "the end of a backup was not stored", error);
-      // The job is still in the store, so it will run again. Pause before it does. Otherwise,
-      // while the managers refuse writes, the job would fail and restart in a tight loop that
-      // starves the rest of this process.
-      await sleep(this.#work.options.clock, RETRY_MS, leading).catch(() => {});
-    }).finally(() => {
-      this.#running.delete(job.ID);
-      this.#syncWithStore(leading);
-    });
-  }
-
   /**
    * Ends a backup: saves the cluster's state, and removes old snapshots if no other job runs.
    * Returns a note for people if the old snapshots stay because of a failure or damage.
@@ -207,7 +186,7 @@ export class VolumeBackups {
     if (damage && !damage.IsRepaired) {
       return `the repository was damaged, so this backup may not be whole and old ones stay: run ${REPAIR}, and back up again`;
     }
-    const isOnlyJob = this.#running.size === 1;
+    const isOnlyJob = this.#runner.count() === 1;
     if (!isOnlyJob || !repository) return undefined;
     const tidying = new AbortController();
     this.#tidying = tidying;

@@ -139,6 +139,8 @@ function world() {
   };
   const begin = (name: string) => call("volume.start-job", { name, kind: "backup" });
   const volume = (name: string) => store.get("volume", name)!;
+  const job = (name: string) =>
+    store.get("job", volume(name).Reserved?.ID ?? "") ?? volume(name).Job;
   /** Adds a running task of `db` that uses both volumes. */
   const useBoth = () =>
     write((tx) => {
@@ -150,8 +152,7 @@ function world() {
     const parts = ["a", "b"].map((Name) => ({ Name, Snapshot: "11111111", Time: "", Slots: [] }));
     return call("volume.start-job", { name: "b", kind: "restore", nodeId: "node1", parts });
   };
-  const cancel = () =>
-    call("volume.cancel-job" as "volume.start-job", { name: "a", kind: "check" });
+  const cancel = () => call("job.cancel", { name: "a", job: job("a")!.ID });
   const describe = (Levels: Record<string, number>) =>
     write((tx) => {
       const node = tx.get("node", "node1")!;
@@ -171,6 +172,7 @@ function world() {
     answer,
     begin,
     volume,
+    job,
     call,
     refusals,
     faults: logger.faults,
@@ -196,24 +198,24 @@ Deno.test("backups run one after the other, and old snapshots are removed while 
 });
 
 Deno.test("a new leader continues a backup that the old one began", async () => {
-  const { lead, answer, begin, volume, asked, clock } = world();
+  const { lead, answer, begin, volume, job, asked, clock } = world();
   const stop = lead();
   await begin("a");
   await answer("backup-read", "11111111");
   stop();
   await clock.settle();
   asked.splice(0);
-  assert.equal(volume("a").Job?.Phase, "run");
+  assert.equal(job("a")?.Phase, "run");
   lead();
   for (const [what, result] of [["read", "1"], ["save", SAVED], ["after"], ["tidy"]] as const) {
     await answer(`backup-${what}`, result);
   }
-  assert.equal(volume("a").Job, undefined);
+  assert.equal(job("a"), undefined);
   assert.equal(volume("a").LastBackup?.Problem, undefined);
 });
 
 Deno.test("the lock of a killed run is removed on the machine of that run, and the backup continues", async () => {
-  const { lead, answer, begin, volume, clock } = world();
+  const { lead, answer, begin, job, clock } = world();
   lead();
   await begin("a");
   const facts = { lockHolder: "node1" };
@@ -222,14 +224,13 @@ Deno.test("the lock of a killed run is removed on the machine of that run, and t
   await clock.advance(10_000);
   await answer("backup-read", "11111111");
   await answer("backup-save", SAVED);
-  assert.equal(volume("a").Job?.Phase, "run");
+  assert.equal(job("a")?.Phase, "run");
 });
 
 Deno.test("a check records that its snapshot is unread", async () => {
-  const { lead, answer, volume, write } = world();
+  const { lead, answer, volume, call } = world();
   lead();
-  const Job = { ID: "j", Kind: "check", NodeID: "node1", StartedAt: "", Phase: "run" } as const;
-  write((tx) => tx.update("volume", { ...volume("a"), Job }));
+  await call("volume.start-job", { name: "a", kind: "check", snapshot: "11111111" });
   await answer("backup-check", new FleetError("invalid", "no", { facts: { isUnread: true } }));
   const { Problem, Reason } = volume("a").LastCheck!;
   assert.deepEqual([Problem, Reason], ["no", "unread"]);
@@ -245,12 +246,12 @@ Deno.test("the commands for the time after a backup run even after a failure", a
 });
 
 Deno.test("a cancelled backup ends at once", async () => {
-  const { lead, answer, begin, volume, asked, call, clock } = world();
+  const { lead, answer, begin, volume, asked, cancel, clock } = world();
   lead();
   await begin("a");
   await clock.settle();
   assert.equal(asked.splice(0).length, 1);
-  await call("volume.cancel-job" as "volume.start-job", { name: "a", kind: "backup" });
+  await cancel();
   await clock.settle();
   assert.equal(volume("a").LastBackup?.Problem, "it was cancelled");
   assert.equal((await answer("backup-after")).isSaved, false);
@@ -258,7 +259,7 @@ Deno.test("a cancelled backup ends at once", async () => {
 });
 
 Deno.test("a service's tasks stop for the last pass of a backup if its labels ask for this", async () => {
-  const { lead, answer, begin, volume, write, clock } = world();
+  const { lead, answer, begin, volume, job, write, clock } = world();
   const container = { Mounts: [{ Type: "volume" as const, Source: "a", Target: "/data" }] };
   const task = makeTask("t", { Status: { State: "running" }, ServiceID: "s", container });
   write((tx) => {
@@ -269,12 +270,12 @@ Deno.test("a service's tasks stop for the last pass of a backup if its labels as
   lead();
   await begin("a");
   await answer("backup-read", "11111111");
-  assert.equal(volume("a").Job?.Phase, "stop");
+  assert.equal(job("a")?.Phase, "stop");
   assert.equal((await answer("backup-save", new FleetError("conflict", "in use"))).quiet, "unused");
   write((tx) => tx.update("task", { ...tx.get("task", "t")!, Status: { State: "shutdown" } }));
   await clock.advance(1_000);
   await answer("backup-save", SAVED);
-  assert.equal(volume("a").Job?.Phase, "run");
+  assert.equal(job("a")?.Phase, "run");
   write((tx) => tx.create("task", { ...task, ID: "t2" }));
   await clock.advance(1_000);
   await answer("backup-after");
@@ -304,10 +305,10 @@ Deno.test("stopped tasks wait for as long as their backup advances, and a long p
 });
 
 Deno.test("the pause of a job counts from the stop of the tasks, also after a change of leader", async () => {
-  const { lead, answer, begin, volume, write, asked, call, clock } = world();
+  const { lead, answer, begin, volume, job, write, asked, call, clock } = world();
   const changeLeader = async (stop: () => void) => {
     await clock.advance(20_000);
-    assert.equal(volume("a").Job?.Phase, "stop");
+    assert.equal(job("a")?.Phase, "stop");
     stop();
     await clock.settle();
     asked.splice(0);
@@ -379,7 +380,7 @@ Deno.test("the snapshots of a lost node's data do not count as old ones of anoth
 });
 
 Deno.test("a backup whose state cannot be stored is tried again after a pause", async () => {
-  const { clock, lead, answer, begin, volume, refusals } = world();
+  const { clock, lead, answer, begin, job, refusals } = world();
   await begin("a");
   refusals.left = 20;
   const stop = lead();
@@ -388,7 +389,7 @@ Deno.test("a backup whose state cannot be stored is tried again after a pause", 
   refusals.left = 0;
   await clock.advance(5_000);
   await answer("backup-read", "11111111");
-  assert.equal(volume("a").Job?.Phase, "run");
+  assert.equal(job("a")?.Phase, "run");
   stop();
 });
 
@@ -430,7 +431,7 @@ Deno.test("a node of another version begins no backup, and a scheduled one fails
 });
 
 Deno.test("a restore that a node of 0.3.0 has begun to put in place waits for its upgrade", async () => {
-  const { lead, answer, volume, restoreBoth, clock, write, seen, describe } = world();
+  const { lead, answer, volume, job, restoreBoth, clock, write, seen, describe } = world();
   await restoreBoth();
   write((tx) => {
     for (const name of ["a", "b"]) {
@@ -441,17 +442,17 @@ Deno.test("a restore that a node of 0.3.0 has begun to put in place waits for it
   describe({ kernel: 3, volumes: 3 });
   const stop = lead();
   for (let turn = 0; turn < 100; turn++) await clock.advance(10_000);
-  assert.match(volume("a").Job!.Problem!, NEEDS_UPGRADE);
+  assert.match(job("a")!.Problem!, NEEDS_UPGRADE);
   assert.deepEqual(seen, []);
   describe(OWN_LEVELS);
   await clock.advance(15_000);
   await answer("replace", []);
-  assert.deepEqual([volume("a").Job, volume("a").LastRestore?.Problem], [undefined, undefined]);
+  assert.deepEqual([job("a"), volume("a").LastRestore?.Problem], [undefined, undefined]);
   stop();
 });
 
 Deno.test("a restore that has replaced one volume outlasts a failure, a cancellation and its leader", async () => {
-  const { lead, answer, volume, restoreBoth, cancel, clock, asked } = world();
+  const { lead, answer, volume, job, restoreBoth, cancel, clock, asked } = world();
   const stop = lead();
   await restoreBoth();
   await answer("stage", staged("a", "b"));
@@ -459,7 +460,7 @@ Deno.test("a restore that has replaced one volume outlasts a failure, a cancella
   await answer("replace", new FleetError("invalid", "the disk is read-only"));
   await assert.rejects(cancel(), /has begun to replace the data/);
   for (const name of ["a", "b"]) {
-    const { Phase, Problem } = volume(name).Job!;
+    const { Phase, Problem } = job(name)!;
     assert.deepEqual([Phase, Problem], ["stop", "the disk is read-only"]);
   }
   stop();
@@ -467,15 +468,15 @@ Deno.test("a restore that has replaced one volume outlasts a failure, a cancella
   asked.splice(0);
   lead();
   await answer("replace", []);
-  assert.deepEqual([volume("a").Job, volume("b").LastRestore?.Bytes], [undefined, 200]);
+  assert.deepEqual([job("a"), volume("b").LastRestore?.Bytes], [undefined, 200]);
 });
 
 Deno.test("a restore replaces nothing until all its data has arrived and is unused", async () => {
-  const { lead, answer, volume, restoreBoth, cancel, seen, clock } = world();
+  const { lead, answer, volume, job, restoreBoth, cancel, seen, clock } = world();
   lead();
   await restoreBoth();
   await answer("stage", new FleetError("invalid", "no space"));
-  assert.deepEqual([volume("a").Job, volume("a").LastRestore?.Problem], [undefined, "no space"]);
+  assert.deepEqual([job("a"), volume("a").LastRestore?.Problem], [undefined, "no space"]);
   await restoreBoth();
   await answer("stage", staged("a", "b"));
   await answer("complete", new FleetError("conflict", "in use"));
@@ -486,14 +487,14 @@ Deno.test("a restore replaces nothing until all its data has arrived and is unus
 });
 
 Deno.test("a restore that a container blocks before the first replacement fails for good", async () => {
-  const { lead, answer, volume, restoreBoth, clock } = world();
+  const { lead, answer, volume, job, restoreBoth, clock } = world();
   lead();
   await restoreBoth();
   await answer("stage", staged("a", "b"));
   await answer("complete", []);
   await clock.advance(4 * 60_000);
   await answer("replace", new FleetError("conflict", "in use"));
-  assert.deepEqual([volume("a").Job, volume("a").LastRestore?.Problem], [undefined, "in use"]);
+  assert.deepEqual([job("a"), volume("a").LastRestore?.Problem], [undefined, "in use"]);
 });
 
 Deno.test("a scheduled backup that is refused does not hold up the next volume", async () => {

@@ -16,6 +16,8 @@ export const LEADER_METHODS: readonly ControlMethod[] = [
   "volume.witness-released",
   "volume.doubt",
   "volume.loss-ended",
+  "job.progress",
+  "job.ended",
   "volume.job-progress",
   "volume.job-ended",
 ];
@@ -125,7 +127,7 @@ export const REASONS: Readonly<Record<string, readonly string[]>> = {
   ],
   "joins the simulated moves, backups and restores; deno task faults databases has it on real engines":
     [
-      "stack.cancel-job",
+      "stack.blanks",
       "stack.cancel-move",
       "stack.plan-backups",
     ],

@@ -144,10 +144,11 @@ export const VOLUME_COMMANDS: Readonly<Record<string, Step>> = {
   },
   "cancel a job": {
     weight: 10,
-    methods: ["volume.cancel-job"],
+    methods: ["job.cancel"],
     run(world) {
-      const { ID: name } = world.pick(world.all("volume").filter(({ Job }) => Job));
-      return world.call("volume.cancel-job", { name });
+      const busy = world.all("volume").filter(({ Job, Reserved }) => Job ?? Reserved);
+      const { ID: name, Job, Reserved } = world.pick(busy);
+      return world.call("job.cancel", { name, job: (Job ?? Reserved)!.ID });
     },
   },
 };

@@ -50,11 +50,11 @@ export const JOBS: Readonly<Record<string, Job>> = {
     },
   },
   "backup": {
-    methods: ["stack.backup", "stack.job-progress", "stack.job-ended"],
+    methods: ["stack.backup"],
     start: (person, { name }) => person.stack(name, "backup"),
   },
   "restore": {
-    methods: ["stack.restore"],
+    methods: ["stack.restore", "stack.job-progress", "stack.job-ended"],
     pauseMs: RETURN_MS,
     async start(person, app) {
       const { world } = person;

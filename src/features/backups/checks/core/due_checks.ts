@@ -3,7 +3,6 @@
  * A check follows each batch of backups and each failed restore, and runs daily without them.
  */
 import { goodBackup } from "@/src/core/data/jobs/backup_state.ts";
-import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import { clusterOf, type View } from "@/src/model/view.ts";
 import { newestBackup } from "../../records/model/stack_backup.ts";
@@ -27,17 +26,8 @@ export function latestMs(times: readonly (string | undefined)[]): number {
 
 /** When the oldest running or waiting backup was ordered; Infinity without one. */
 export function backupsSinceMs(view: View): number {
-  let oldestMs = Infinity;
-  for (const volume of view.all("volume")) {
-    // A job "reserves" each volume that it works on, from its order to its end.
-    const job = reservationOf(volume);
-    if (job?.Kind === "backup") oldestMs = Math.min(oldestMs, timeMs(job.StartedAt));
-  }
-  // A stack that has only project parts reserves no volume.
-  for (const { Job } of view.all("backup")) {
-    if (Job?.Kind === "backup") oldestMs = Math.min(oldestMs, timeMs(Job.StartedAt));
-  }
-  return oldestMs;
+  const backups = [...view.all("job")].filter(({ Kind }) => Kind === "backup");
+  return Math.min(...backups.map(({ StartedAt }) => timeMs(StartedAt)));
 }
 
 /** Whether any backup is running or waiting. */

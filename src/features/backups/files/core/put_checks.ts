@@ -20,6 +20,7 @@ import type { StackRecord } from "../../records/model/stack_backup.ts";
 import { type FolderOfOtherApp, foldersOfOtherApps } from "../../restore/core/inner_data.ts";
 import type { InData, SavedPart } from "./backup_paths.ts";
 import { isProjectPart } from "../../records/model/project_parts.ts";
+import { jobOfStack } from "../../records/model/data_job.ts";
 
 /**
  * The node that has the part's data today. The data may have moved since the backup.
@@ -46,8 +47,8 @@ const volumesAround = (view: View, name: string): Volume[] =>
 
 /** @throws FleetError conflict, unavailable while a job has reserved the stack or this data */
 export function checkNoJob(view: View, stack: string, name: string): void {
-  const job = view.get("backup", stack)?.Job;
-  if (job) throw busyWith({ ...job, Stack: stack });
+  const job = jobOfStack(view, stack);
+  if (job) throw busyWith(job);
   for (const volume of volumesAround(view, name)) checkIdle(volume);
   checkNotReplaced(view, name);
 }

@@ -92,3 +92,16 @@ export function checkParts(view: View, stack: string, parts: readonly StackPart[
     `${stack} has more than ${MAX_PARTS} volumes and folders on its nodes: split the stack`,
   );
 }
+
+/** The maximum number of parts in a job of single volumes. Each of their results lists them all. */
+export const MAX_NAMES = 100;
+
+/** @throws FleetError invalid if the names are too many for a job of single volumes */
+export function checkFewNames(names: readonly string[]): void {
+  if (names.length <= MAX_NAMES) return;
+  const [first] = names;
+  throw new FleetError(
+    "invalid",
+    `${first} belongs to more than ${MAX_NAMES} volumes and folders: use fleet stack backup and fleet stack restore, which take the app as a whole`,
+  );
+}

@@ -3,17 +3,22 @@
  * says what cancelling it does, and has the function that cancels it.
  */
 import { shellWord } from "@/src/base/shell_words.ts";
-import type { RunningJob } from "@/src/core/control/jobs.ts";
-import { CANCELLED, type Job } from "@/src/model/job.ts";
+import { cancel, type CancelMethod, type RunningJob } from "@/src/core/control/jobs.ts";
+import { busyWith, CANCELLED, type Job } from "@/src/model/job.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
 import type { VolumeJob } from "@/src/model/data/volume_backup.ts";
-import { stackProgress, volumeProgress } from "../job_progress.model.ts";
-import type { StackJob } from "../../records/model/stack_backup.ts";
+import { jobProgress } from "../job_progress.model.ts";
 import { namesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import { endStackJob } from "./stack_job_ends.ts";
-import { endJob } from "./volume_job_ends.ts";
+import { endVolumeRestore } from "./volume_job_ends.ts";
+import { endJob } from "./job_ends.ts";
+import { type DataJob, jobOfStack, type StackJob } from "../../records/model/data_job.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
+import { findVolume } from "@/src/features/volumes/inventory/core/volume_records.ts";
 
 const cancelled = { Problem: CANCELLED };
 const UNCHANGED = { Effect: "the data stays as it is" };
@@ -24,8 +29,52 @@ export function* backupJobs(view: View): Iterable<RunningJob> {
     yield listedVolumeJob(view, volumes[0]!.Job!, volumes.map((volume) => volume.ID));
   }
   for (const { ID: stack, Job: job } of view.all("backup")) {
-    if (job) yield listedStackJob(view, job, stack);
+    if (job) yield listedStackJob(view, { ...job, Stack: stack }, stack);
   }
+  for (const job of view.all("job")) yield listedJob(job);
+}
+
+function listedJob(job: DataJob): RunningJob {
+  const { ID, Kind, Stack, Parts } = job;
+  return {
+    ID,
+    Kind,
+    ...(Stack !== undefined && { Stack }),
+    Names: namesOf(Parts),
+    ...jobProgress(job),
+    Cancel: UNCHANGED,
+    method: "job.cancel",
+    end: (context) => void endJob(context, { id: ID, result: cancelled }),
+  };
+}
+
+/** @throws FleetError not-found; conflict if the job must finish */
+export function cancelJob(
+  context: ControlContext,
+  { name, job: id }: CancelMethod["args"],
+): CancelMethod["result"] {
+  const job = [...backupJobs(context.tx)].find(({ ID }) => ID === id);
+  if (!job) throw new FleetError("not-found", `the job of ${name} has ended already`);
+  return cancel(context, job);
+}
+
+/** The id of the stack's own job, to cancel it. @throws FleetError not-found */
+export function jobIdOfStack(view: View, stack: string): string {
+  const job = jobOfStack(view, stack);
+  if (job) return job.ID;
+  throw new FleetError("not-found", `no backup or restore of ${stack} is running`);
+}
+
+/**
+ * The id of the job that has this volume among its parts, to cancel it.
+ * @throws FleetError not-found; unavailable during a safe update
+ */
+export function jobIdOfVolume(view: View, name: string): string {
+  const job = [...backupJobs(view)].find(({ Names }) => Names?.includes(name));
+  if (job) return job.ID;
+  const other = reservationOf(findVolume(view, name));
+  if (other?.Kind === "update") throw busyWith(other);
+  throw new FleetError("not-found", `no backup, restore or check of ${dataTitle(name)} is running`);
 }
 
 /**
@@ -39,11 +88,11 @@ function listedVolumeJob(view: View, job: VolumeJob, Names: string[]): RunningJo
     ID: job.ID,
     Kind: job.Kind,
     Names,
-    ...volumeProgress(job),
+    ...jobProgress(job),
     Cancel: cancelOfVolume(view, Names[0]!, job),
-    method: "volume.cancel-job",
+    method: "job.cancel",
     end(context) {
-      for (const name of Names) endJob(context, { name, id: job.ID, result: cancelled });
+      for (const name of Names) endVolumeRestore(context, { name, id: job.ID, result: cancelled });
     },
   };
 }
@@ -54,9 +103,9 @@ function listedStackJob(view: View, job: StackJob, Stack: string): RunningJob {
     Kind: job.Kind,
     Stack,
     Names: namesOf(job.Parts),
-    ...stackProgress(job),
+    ...jobProgress(job),
     Cancel: cancelOfStack(view, Stack, job),
-    method: "stack.cancel-job",
+    method: "job.cancel",
     end: (context) => void endStackJob(context, { name: Stack, id: job.ID, result: cancelled }),
   };
 }

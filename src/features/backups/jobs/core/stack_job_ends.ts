@@ -7,45 +7,40 @@ import type { ControlContext } from "@/src/core/control/context.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
 import { timeText } from "@/src/model/meta.ts";
-import { dataTitle } from "@/src/model/data/task_data.ts";
-import type { View } from "@/src/model/view.ts";
-import type { StackJob, StackResult } from "../../records/model/stack_backup.ts";
+import type { StackResult } from "../../records/model/stack_backup.ts";
 import { namesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
-import { hasVanishedSince, sentence } from "./volume_job_ends.ts";
 import { release } from "@/src/features/volumes/jobs/core/reservations.ts";
 import { putStackBackups, restorerOf } from "../../records/core/stack_records.ts";
 import { runningJob } from "./stack_job_progress.ts";
-import { recordBackup, recordPart } from "./stack_job_results.ts";
-import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
+import { recordPart } from "./stack_job_results.ts";
 import type { Blank } from "@/src/model/data/blank_data.ts";
-import { volumeToFill } from "./new_job.ts";
 import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
 import { resetVolume } from "@/src/features/volumes/inventory/core/start_without_data.ts";
 import { startsBlank } from "../../records/core/blanks.ts";
 import { saveVolume } from "@/src/core/control/volume_places.ts";
 import { withoutAwaited } from "@/src/core/data/waits/awaited_after_loss.ts";
-import { dataParts } from "../../records/model/project_parts.ts";
+import type { StackJob } from "../../records/model/data_job.ts";
+import { sentence, volumeToFill } from "./job_records.ts";
 
 type JobEnd = ControlArgs<"stack.job-ended">;
 
 /** Records a job's result. After a restore, the same entry of the log creates the services. */
 export function endStackJob(context: ControlContext, end: JobEnd): null {
   const { tx, nowMs } = context;
-  const { name, id, saved = [] } = end;
+  const { name, id } = end;
   const job = runningJob(tx, name, id);
   if (!job) return null;
-  const problem = end.result.Problem ?? vanishedDataProblem(tx, job, saved);
+  const problem = end.result.Problem;
   putStackBackups(tx, name, { Job: undefined });
   for (const blank of end.blanks ?? []) maybeStartBlank(context, name, blank);
   const stackVersion = finishServices(context, job, end);
   const result = resultOf(job, end, { problem, stackVersion, nowMs });
-  for (const part of finishedParts(job, result, saved)) {
-    recordPart(context, name, job, part, result.At);
-  }
+  // In the phase `start`, all data is restored, even if the services cannot be created.
+  const restored = job.Phase === "start" ? job.Parts : [];
+  for (const part of restored) recordPart(context, job, part, result.At);
   if (result.Problem === undefined) endWaitAtOldPaths(tx, job);
   release(tx, id);
-  if (job.Kind === "restore") putStackBackups(tx, name, { LastRestore: result });
-  else recordBackup(tx, name, result, saved);
+  putStackBackups(tx, name, { LastRestore: result });
   return null;
 }
 
@@ -78,31 +73,19 @@ interface Outcome {
 }
 
 function resultOf(job: StackJob, end: JobEnd, outcome: Outcome): StackResult {
-  const { id, result: reported, saved = job.Parts } = end;
+  const { id, result: reported } = end;
   const { problem, stackVersion, nowMs } = outcome;
   return {
     ID: id,
     At: timeText(nowMs),
     ...reported,
-    Names: namesOf(saved),
+    Names: namesOf(job.Parts),
     ...(job.Backup && { Backup: job.Backup }),
     ...(job.LeftOut?.length && { LeftOut: job.LeftOut }),
     ...(stackVersion && { StackVersion: stackVersion }),
     ...(problem !== undefined && { Problem: sentence(problem) }),
     ...(reported.Note !== undefined && { Note: sentence(reported.Note) }),
   };
-}
-
-/** A backup has failed if some of its data went missing, or was replaced, while it ran. */
-function vanishedDataProblem(
-  view: View,
-  job: StackJob,
-  saved: readonly StackPart[],
-): string | undefined {
-  const lost = dataParts(saved).find(({ Name, NodeID }) =>
-    hasVanishedSince(view.get("volume", Name), NodeID, job.StartedAt)
-  );
-  return lost && `${dataTitle(lost.Name)} disappeared while it was saved`;
 }
 
 /**
@@ -120,17 +103,6 @@ function finishServices(
   else if (job.Past) restorerOf(tx).resume(context, name, job.Past);
   if (!revival) return result.StackVersion;
   return restorerOf(tx).revive(context, name, job.Author, revival);
-}
-
-/** The parts that count as saved or restored. */
-function finishedParts(
-  job: StackJob,
-  result: StackResult,
-  saved: readonly StackPart[],
-): readonly StackPart[] {
-  // In the phase `start`, all data is restored, even if the services cannot be created.
-  if (job.Phase === "start") return job.Parts;
-  return result.Problem === undefined ? saved : [];
 }
 
 /** Drops the jobs of a cluster that has come from a backup, because they may have ended since. */

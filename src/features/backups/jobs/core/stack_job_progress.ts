@@ -9,15 +9,10 @@ import type { ControlArgs } from "@/src/core/control/methods.ts";
 import { timeText } from "@/src/model/meta.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
-import type { StackJob } from "../../records/model/stack_backup.ts";
 import { stackOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
-import { sentence } from "./volume_job_ends.ts";
-import {
-  putStackBackups,
-  restorerOf,
-  stopsServices,
-  storeStackJob,
-} from "../../records/core/stack_records.ts";
+import { restorerOf, stopsServices, storeStackJob } from "../../records/core/stack_records.ts";
+import { jobOfStack, type StackJob } from "../../records/model/data_job.ts";
+import { sentence } from "./job_records.ts";
 
 /**
  * The phase `stop` of a restore stops the services, and the phase `start` removes them. Returns
@@ -25,15 +20,11 @@ import {
  */
 export function progressStackJob(
   context: ControlContext,
-  { name, id, job: progress, stopped = [], blanks }: ControlArgs<"stack.job-progress">,
+  { name, id, job: progress }: ControlArgs<"stack.job-progress">,
 ): boolean {
   const { tx, nowMs } = context;
   const old = runningJob(tx, name, id);
   if (!old) return false;
-  if (blanks) {
-    putStackBackups(tx, name, { Blanks: blanks });
-    return true;
-  }
   const { Note, ...change } = progress;
   const { Problem: _oldProblem, ...kept } = old;
   const isStopPhase = change.Phase === "stop";
@@ -48,7 +39,7 @@ export function progressStackJob(
     ...(mustStopServices && { Past: restorerOf(tx).stop(context, name) }),
   };
   if (job.Replacing && job.Phase === "start") restorerOf(tx).takeDown(context, name);
-  const partsWithoutTasks = stopsServices(job) ? job.Parts : stopped;
+  const partsWithoutTasks = stopsServices(job) ? job.Parts : [];
   storeStackJob(tx, name, job, partsWithoutTasks);
   return true;
 }
@@ -62,12 +53,12 @@ export function refuseDuringRestore(
   Spec: ServiceSpec,
 ): Settled {
   const stack = stackOf({ Spec });
-  if (!stopsServices(tx.get("backup", stack)?.Job)) return { stored: {}, warnings: [] };
+  if (!stopsServices(jobOfStack(tx, stack))) return { stored: {}, warnings: [] };
   throw new FleetError("conflict", `the stack ${stack} is being restored: deploy it afterwards`);
 }
 
 /** Returns undefined if the job with this id has ended. */
 export function runningJob(view: View, stack: string, id: string): StackJob | undefined {
-  const job = view.get("backup", stack)?.Job;
+  const job = jobOfStack(view, stack);
   return job?.ID === id ? job : undefined;
 }

@@ -5,9 +5,8 @@
 import type { ControlContext } from "@/src/core/control/context.ts";
 import { placeOn } from "@/src/core/data/location/places.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
-import type { StackJob, StackResult } from "../../records/model/stack_backup.ts";
+import type { StackResult } from "../../records/model/stack_backup.ts";
 import { withBackupResult } from "../../records/core/backup_results.ts";
-import { volumeToFill } from "./new_job.ts";
 import { putStackBackups } from "../../records/core/stack_records.ts";
 import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
 import { isProjectPart } from "../../records/model/project_parts.ts";
@@ -15,16 +14,39 @@ import { awaitsProjectFile, endWaitForFile } from "./restored_files.ts";
 import { saveVolume } from "@/src/core/control/volume_places.ts";
 import { withRestoredData } from "./restored_data.ts";
 import { namesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
+import type { StackJob } from "../../records/model/data_job.ts";
+import { volumeToFill } from "./job_records.ts";
+import type { ControlArgs } from "@/src/core/control/methods.ts";
+import { release } from "@/src/features/volumes/jobs/core/reservations.ts";
+
+type StackJobEnd = ControlArgs<"job.ended"> & {
+  readonly result: StackResult;
+  readonly parts: readonly StackPart[];
+};
+
+/** Also ends the reservations. */
+export function recordInStack(context: ControlContext, job: StackJob, end: StackJobEnd): void {
+  const { tx } = context;
+  const result: StackResult = {
+    ...end.result,
+    Names: namesOf(end.parts),
+    ...(job.LeftOut?.length && { LeftOut: job.LeftOut }),
+  };
+  const finished = result.Problem === undefined ? end.parts : [];
+  for (const part of finished) recordPart(context, job, part, result.At);
+  release(tx, job.ID);
+  recordBackup(tx, job.Stack, result, end.parts);
+}
 
 /** Records in the volume's own record that the job has saved or restored this part. */
 export function recordPart(
   context: ControlContext,
-  Stack: string,
   job: StackJob,
   part: StackPart,
   At: string,
 ): void {
   const { tx } = context;
+  const { Stack } = job;
   const { Name, NodeID, Slots, Snapshot = "" } = part;
   if (isProjectPart(part)) {
     const record = tx.get("volume", Name);
@@ -56,7 +78,7 @@ function recallBackup(tx: Transaction, Stack: string, name: string, NodeID: stri
 }
 
 /** Only a backup with all of its parts becomes the stack's `GoodBackup`. */
-export function recordBackup(
+function recordBackup(
   tx: Transaction,
   stack: string,
   result: StackResult,

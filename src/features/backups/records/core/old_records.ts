@@ -9,9 +9,10 @@ import { isStopped } from "@/src/model/services/stopped.ts";
 import { mayFinish } from "@/src/model/tasks/task_endings.ts";
 import type { View } from "@/src/model/view.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
-import type { StackBackup, StackJob, StackRecord } from "../model/stack_backup.ts";
+import type { StackBackup, StackRecord } from "../model/stack_backup.ts";
 import { blanksOfStack } from "./blanks.ts";
 import type { Version } from "@/src/features/stacks/records/model/stack.ts";
+import { jobOfStack, type StackJob } from "../model/data_job.ts";
 
 interface ConvertedRecord {
   readonly record: StackRecord;
@@ -28,7 +29,7 @@ export function convertRecord(
 ): ConvertedRecord {
   const { Services, Past } = record.State;
   if (Past) return { record: completed(view, record, Past), warnings: [] };
-  const ofStuckJob = view.get("backup", record.Stack)?.Job?.Past;
+  const ofStuckJob = jobOfStack(view, record.Stack)?.Past;
   const guess = guessedPast(view, Services, timeMs(backup.Time), ofStuckJob);
   const warnings = warnOfRepeats(view, Services, guess);
   return { record: completed(view, record, guess), guessedPast: guess, warnings };

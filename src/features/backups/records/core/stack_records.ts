@@ -5,9 +5,10 @@
 import { controlFeatures } from "@/src/core/control/feature.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
 import type { View } from "@/src/model/view.ts";
-import type { StackBackups, StackJob } from "../model/stack_backup.ts";
+import type { StackBackups } from "../model/stack_backup.ts";
 import { reserve } from "@/src/features/volumes/jobs/core/reservations.ts";
 import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
+import type { DataJob, StackJob } from "../model/data_job.ts";
 
 type Fields = {
   readonly [K in Exclude<keyof StackBackups, "ID">]?: StackBackups[K] | undefined;
@@ -46,7 +47,7 @@ export function storeStackJob(
 }
 
 /** Whether the job is a restore that has stopped or removed the stack's services. */
-export const stopsServices = (job: StackJob | undefined): boolean =>
+export const stopsServices = (job: DataJob | undefined): boolean =>
   job?.Replacing || (job?.Kind === "restore" && job.Phase === "stop");
 
 /** The functions of the feature `stacks` that stop, remove and create a restore's services. */

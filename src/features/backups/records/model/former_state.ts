@@ -3,7 +3,8 @@ import { type Infer, int, list, obj, opt, str } from "@/src/model/json.ts";
 import { metaFields, timeMs } from "@/src/model/meta.ts";
 import type { View } from "@/src/model/view.ts";
 import type { StackDataPlan } from "@/src/features/volumes/jobs/stack_data.model.ts";
-import { JobPart, StackState } from "./stack_backup.ts";
+import { StackState } from "./stack_backup.ts";
+import { JobPart } from "./data_job.ts";
 
 const { Version: _version, ...stateFields } = StackState.entries;
 

@@ -1,5 +1,5 @@
 /**
- * The types for backups and restores of whole stacks: the jobs and results in the store, the
+ * The types for backups and restores of whole stacks: the results in the store, the
  * answers of the API, and the record.
  */
 import { FleetError } from "@/src/base/errors.ts";
@@ -30,80 +30,21 @@ import {
   BackupGaps,
   BackupPlan,
   type BackupRepository,
-  MissingPart,
 } from "@/src/model/data/volume_backup.ts";
 import { Stack, Version } from "@/src/features/stacks/records/model/stack.ts";
 import { SavedImage } from "@/src/features/images/model/rescued_image.ts";
 import { Lack } from "./project_folder.ts";
-import { type StackDataPlan, StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
+import type { StackDataPlan } from "@/src/features/volumes/jobs/stack_data.model.ts";
 import { BackupOrigin } from "./backup_origin.ts";
 import { Blank } from "@/src/model/data/blank_data.ts";
 import { Originals } from "@/src/model/project_files/originals_schema.ts";
 import { storedStack } from "@/src/features/stacks/versions/model/stack_lookups.ts";
+import { type DataJob, jobFields } from "./data_job.ts";
 
 /** The id, in the table `backup`, of the entry whose plan covers all stacks. */
 export const ALL_STACKS = "*";
 /** A stack with this as its schedule is skipped by the schedule for all stacks. */
 export const NEVER = "never";
-
-/** A path of a backup, and the path that takes its place in a restore. */
-const PathMove = obj({ From: str, To: str });
-export type PathMove = Infer<typeof PathMove>;
-
-/** For a project part, `RealPath` is where its links led when a node was asked. */
-export const JobPart = obj({ ...StackPart.entries, RealPath: opt(str) });
-export type JobPart = Infer<typeof JobPart>;
-
-/** A backup or a restore of a stack. Its volumes are reserved meanwhile. */
-export const StackJob = obj({
-  ID: str,
-  Kind: oneOf(["backup", "restore"]),
-  StartedAt: str,
-  Author: str,
-  /**
-   * `wait`: the job has not begun. `run`: nodes read or fetch data. `stop`: tasks are stopped for
-   * the job. `start`: all data is restored, and only the services are missing.
-   */
-  Phase: oneOf(["wait", "run", "stop", "start"]),
-  Parts: list(JobPart),
-  Scheduled: opt(bool),
-  /** The names that a backup leaves out. */
-  LeftOut: opt(list(str)),
-  /** The parts that could not be saved at a backup's start, and are not in `Parts`. */
-  Missing: opt(list(MissingPart)),
-  /** The backup that a restore brings back. */
-  Backup: opt(str),
-  /** When that backup was made. */
-  BackupAt: opt(str),
-  /** The folders that have moved since the restored state. `Parts` has their present names. */
-  Moved: opt(list(PathMove)),
-  /** What a restore does not bring back, for the job's result. */
-  Unrestored: opt(list(str)),
-  /** Set instead of `Backup` for an undo: the start of the restore that has set the data aside. */
-  Aside: opt(str),
-  /**
-   * Set only if a person with the role "deployer" restores, who must not reach a host's folders.
-   * For each service, it lists the volumes that must have no driver options.
-   */
-  Plain: opt(map(list(str))),
-  /**
-   * Set while a restore may have changed the data. Only another restore can then replace the job.
-   */
-  Replacing: opt(bool),
-  /** Why a restore with `Replacing` has not finished. The leader keeps trying. */
-  Problem: opt(str),
-  StoppedAt: opt(str),
-  Bytes: opt(int),
-  /** The person allows a restore to delete the old data if the disk has no room to keep it. */
-  Overwrite: opt(bool),
-  /** The tasks that had already ended when a restore stopped the services. */
-  Past: opt(list(PastTask)),
-  /** A guess at the tasks that had ended at the backup, if its record has no `Past`. */
-  GuessedPast: opt(list(PastTask)),
-  /** In the phase `start`: the note on the replaced data, kept here for the job's result. */
-  Note: opt(str),
-});
-export type StackJob = Infer<typeof StackJob>;
 
 /** The outcome of a backup or a restore. */
 export const StackResult = obj({
@@ -142,7 +83,7 @@ export const StackResult = obj({
 });
 export type StackResult = Infer<typeof StackResult>;
 
-/** A stack's schedule, job and last results. Its id is the stack's name, or {@link ALL_STACKS}. */
+/** A stack's schedule and last results. Its id is the stack's name, or {@link ALL_STACKS}. */
 export const StackBackups = obj({
   ...metaFields,
   Plan: opt(BackupPlan),
@@ -154,7 +95,8 @@ export const StackBackups = obj({
   Unsaved: opt(list(obj({ ...Uncovered.entries, Service: str }))),
   /** When the last backup began or was refused. */
   TriedAt: opt(str),
-  Job: opt(StackJob),
+  /** Only until the migration, which moves it to the table `job`. */
+  Job: opt(obj({ ID: str, ...jobFields })),
   LastBackup: opt(StackResult),
   /** The last whole backup. */
   GoodBackup: opt(StackResult),
@@ -280,7 +222,7 @@ export interface StackDataStatus {
   /** The plan that applies. `IsCommon` says that its schedule is the one of all stacks. */
   readonly Plan?: BackupPlan;
   readonly IsCommon: boolean;
-  readonly Job?: Pick<StackJob, "ID" | "Kind" | "Phase" | "Replacing" | "Problem">;
+  readonly Job?: Pick<DataJob, "ID" | "Kind" | "Phase" | "Replacing" | "Problem">;
   /** Under Compose's rules, the node on which the stack's services run together. */
   readonly Home?: string;
   /** The node to which the stack's data is being moved. */

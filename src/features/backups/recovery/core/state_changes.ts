@@ -27,6 +27,8 @@ export function urgencyOf(change: Applied): "soon" | "later" | "never" {
     const endsRepair = Kind !== "read" && !change.object.Request;
     return endsRepair ? "soon" : "later";
   }
+  // A recovered cluster drops its jobs.
+  if (change.table === "job") return "later";
   if (change.table === "task") {
     return endsWorkForGood(change) ? "soon" : "never";
   }

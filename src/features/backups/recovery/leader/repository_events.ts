@@ -10,16 +10,19 @@ import type { Volume } from "@/src/model/data/volume.ts";
 const mayUseRepository = (volume: Volume): boolean => !volume.Move && !!reservationOf(volume);
 
 export const hasRepositoryJob = (view: View): boolean =>
-  [...view.all("volume")].some(mayUseRepository) || [...view.all("backup")].some(({ Job }) => Job);
+  view.count("job") > 0 || [...view.all("volume")].some(mayUseRepository) ||
+  [...view.all("backup")].some(({ Job }) => Job);
 
 /** Whether the changed record has a job that may use the repository. */
 export function hasJob(change: Applied): boolean {
+  if (change.table === "job") return change.op !== "remove";
   if (change.table === "backup") return change.object.Job !== undefined;
   return change.table === "volume" && mayUseRepository(change.object);
 }
 
 /** Whether a job that may use the repository has just ended. */
 export function endsJob(change: Applied): boolean {
+  if (change.table === "job") return change.op === "remove";
   if (change.table === "backup") return Boolean(change.previous?.Job) && !change.object.Job;
   if (change.table !== "volume" || !change.previous) return false;
   return mayUseRepository(change.previous) && !mayUseRepository(change.object);

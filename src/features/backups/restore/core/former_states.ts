@@ -18,13 +18,9 @@ import {
   type RestoreToUndo,
 } from "../../records/model/former_state.ts";
 import { SET_ASIDE_ID } from "../../records/model/snapshot.ts";
-import type {
-  JobPart,
-  StackJob,
-  StackRecord,
-  StackState,
-} from "../../records/model/stack_backup.ts";
+import type { StackRecord, StackState } from "../../records/model/stack_backup.ts";
 import { savedFiles, stateOf } from "../../save/core/stack_state.ts";
+import { jobOfStack, type JobPart, type StackJob } from "../../records/model/data_job.ts";
 
 /** How many of a stack's restores can be undone together with their version. */
 const MAX_FORMER_STATES = 10;
@@ -136,7 +132,7 @@ export function restoreThatSetAside(
   );
   if (!former) return undefined;
   // A stuck restore may have removed the services.
-  const isUp = servicesOf(view, former.Stack).length > 0 || view.get("backup", former.Stack)?.Job;
+  const isUp = servicesOf(view, former.Stack).length > 0 || jobOfStack(view, former.Stack);
   return isUp ? { Stack: former.Stack, Time: former.At } : undefined;
 }
 

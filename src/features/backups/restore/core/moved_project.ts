@@ -12,7 +12,8 @@ import { storedStack, versionInUse } from "@/src/features/stacks/versions/model/
 import { servicesOf, stackDatasets } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import { isOnNoNode } from "../../records/model/project_folder.ts";
 import type { Snapshot } from "../../records/model/snapshot.ts";
-import type { PathMove, StackRecord } from "../../records/model/stack_backup.ts";
+import type { StackRecord } from "../../records/model/stack_backup.ts";
+import type { PathMove } from "../../records/model/data_job.ts";
 
 /** The path after the innermost of the `moves` that covers it. */
 export function movedPath(moves: readonly PathMove[], path: string): string {

@@ -8,8 +8,9 @@ import type { View } from "@/src/model/view.ts";
 import type { Version } from "@/src/features/stacks/records/model/stack.ts";
 import { versionInUse } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import { isProjectPart } from "../../records/model/project_parts.ts";
-import type { PathMove, StackRecord, StackState } from "../../records/model/stack_backup.ts";
+import type { StackRecord, StackState } from "../../records/model/stack_backup.ts";
 import { movedPath, movesSince } from "./moved_project.ts";
+import type { PathMove } from "../../records/model/data_job.ts";
 
 type Move = (path: string) => string;
 

@@ -13,10 +13,11 @@ import {
 } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import { servicesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import type { Snapshot } from "../../records/model/snapshot.ts";
-import { earlierPaths, type PathMove } from "../../records/model/stack_backup.ts";
+import { earlierPaths } from "../../records/model/stack_backup.ts";
 import { pathsReadBy } from "../../schedules/core/project_parts.ts";
 import { mountedNames, movedPath, projectMoves } from "./moved_project.ts";
 import type { Version } from "@/src/features/stacks/records/model/stack.ts";
+import type { PathMove } from "../../records/model/data_job.ts";
 
 export interface FolderMove extends PathMove {
   readonly Stack: string;

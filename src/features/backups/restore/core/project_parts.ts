@@ -8,8 +8,9 @@ import { versionInUse } from "@/src/features/stacks/versions/model/stack_lookups
 import { namesOf, othersMounting } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
 import { isProjectPart } from "../../records/model/project_parts.ts";
-import type { JobPart, StackRecord, StackState } from "../../records/model/stack_backup.ts";
+import type { StackRecord, StackState } from "../../records/model/stack_backup.ts";
 import { nodesForBackups } from "../../repository/core/repository_access.ts";
+import type { JobPart } from "../../records/model/data_job.ts";
 
 type SavedPart = StackRecord["Parts"][number];
 

@@ -1,10 +1,10 @@
 /** Builds the requests that a restore sends to the nodes. */
 import type { View } from "@/src/model/view.ts";
 import type { NodeShare, RequestedPart } from "@/src/features/volumes/replace/model/replacement.ts";
-import type { JobPart, StackJob } from "../../records/model/stack_backup.ts";
 import { isProjectPart } from "../../records/model/project_parts.ts";
 import { repositoryAccess } from "../../repository/core/repository_access.ts";
 import { foldersOfOtherApps, projectsAround } from "./inner_data.ts";
+import type { JobPart, StackJob } from "../../records/model/data_job.ts";
 
 /** A part comes from a snapshot, or from old data that its node has set aside at `Time`. */
 export interface RestoredPart extends Pick<JobPart, "Name" | "NodeID" | "Slots" | "RealPath"> {

@@ -14,7 +14,7 @@ import type { View } from "@/src/model/view.ts";
 import { servicesOf, stackOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import { planStackRestore } from "./stack_restore_plan.ts";
 import { fileWrites, specsToCreate, type Write } from "./state_writes.ts";
-import type { JobPart, StackBackup, StackRecord } from "../../records/model/stack_backup.ts";
+import type { StackBackup, StackRecord } from "../../records/model/stack_backup.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { lostImages } from "./lost_images.ts";
 import { movesSince } from "./moved_project.ts";
@@ -26,6 +26,7 @@ import { rehearsal } from "@/src/features/volumes/jobs/core/rehearsal.ts";
 import { dataParts, isProjectPart } from "../../records/model/project_parts.ts";
 import { deployersReachHosts } from "@/src/core/access/host_access.ts";
 import { convertRecord } from "../../records/core/old_records.ts";
+import type { JobPart } from "../../records/model/data_job.ts";
 
 interface StackRestoreRequest {
   readonly name: string;

@@ -8,7 +8,7 @@ import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
 import { isReplica } from "@/src/model/data/volume_backup.ts";
 import { linkedBySlots } from "../../records/model/snapshot.ts";
-import type { JobPart, StackRecord } from "../../records/model/stack_backup.ts";
+import type { StackRecord } from "../../records/model/stack_backup.ts";
 import type { Dataset } from "@/src/features/volumes/inventory/core/data_owners.ts";
 import { restoreNodes } from "./restore_nodes.ts";
 import type { Group } from "./restore_groups.ts";
@@ -20,6 +20,7 @@ import { isReady } from "@/src/core/data/location/reach.ts";
 import type { StackDataPlan, StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
 import { dataParts } from "../../records/model/project_parts.ts";
 import { type FoundFiles, placeProjectParts } from "./project_parts.ts";
+import type { JobPart } from "../../records/model/data_job.ts";
 
 export interface StackRestorePlan extends StackDataPlan {
   readonly Parts: readonly JobPart[];

@@ -9,6 +9,7 @@ import type { VolumeJob } from "@/src/model/data/volume_backup.ts";
 import {
   checkedSnapshot,
   checkedTime,
+  checkFewNames,
   checkName,
   checkNobodyElse,
   checkNoFailover,
@@ -17,19 +18,25 @@ import type { ControlContext } from "@/src/core/control/context.ts";
 import { findCluster } from "@/src/core/control/lookup.ts";
 import { noRepository } from "../../repository/core/repository_access.ts";
 import { checkIdle } from "@/src/core/data/jobs/reservation.ts";
-import { type JobRequest, namesField, type NewJob, volumeToFill } from "../../jobs/core/new_job.ts";
 import { workingNode } from "@/src/features/volumes/jobs/core/job_checks.ts";
 import { otherVersionRefusal } from "./former_states.ts";
+import { type NewJob, volumeToFill } from "../../jobs/core/job_records.ts";
+import type { ControlArgs } from "@/src/core/control/methods.ts";
 
 /**
  * Restores from snapshots. If no part names a snapshot, it restores set-aside data: old data that
  * the node has kept when other data took its place.
  */
-export function startRestore(context: ControlContext, request: JobRequest, job: NewJob): void {
+export function startRestore(
+  context: ControlContext,
+  request: ControlArgs<"volume.start-job">,
+  job: NewJob,
+): void {
   const { tx } = context;
   checkName(request.name);
   const { nodeId: NodeID = "", parts: Parts = [] } = request;
   const names = checkedNames(Parts, request.name);
+  checkFewNames(names);
   const isAside = Parts.every(({ Snapshot }) => Snapshot === undefined);
   if (!isAside && !findCluster(tx).BackupRepository) throw noRepository();
   const needsRestic = !isAside;
@@ -46,10 +53,13 @@ export function startRestore(context: ControlContext, request: JobRequest, job: 
     // This throws if another replica needs the data that the restore would replace.
     checkNobodyElse(tx, { name, slots: Slots }, node);
     const Job: VolumeJob = {
-      ...job,
+      ID: job.ID,
+      Kind: job.Kind,
+      StartedAt: job.StartedAt,
+      Phase: "wait",
       NodeID,
       Slots,
-      ...namesField(names),
+      ...(names.length > 1 && { Names: names.toSorted() }),
       ...(isAside ? { Aside: checkedTime(Time) } : { Snapshot: checkedSnapshot(Snapshot) }),
       ...(SavedAs && { SavedAs }),
       ...(request.overwrite && { Overwrite: true }),

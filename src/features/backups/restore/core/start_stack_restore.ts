@@ -1,10 +1,8 @@
 /** Starts the restore of a whole stack: checks the request, stores the job and reserves its volumes. */
-import type { StackJob } from "../../records/model/stack_backup.ts";
 import type { Asker, ControlContext } from "@/src/core/control/context.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
 import { timeText } from "@/src/model/meta.ts";
 import { namesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
-import { volumeToFill } from "../../jobs/core/new_job.ts";
 import { checkNoFailover, checkParts } from "../../jobs/core/job_checks.ts";
 import { checkIdle } from "@/src/core/data/jobs/reservation.ts";
 import { checkStackFree } from "@/src/core/control/jobs.ts";
@@ -12,6 +10,8 @@ import { release } from "@/src/features/volumes/jobs/core/reservations.ts";
 import { putStackBackups, restorerOf, storeStackJob } from "../../records/core/stack_records.ts";
 import { unrestoredField } from "../../records/model/unrestored.ts";
 import { inheritFormerState } from "./former_states.ts";
+import { jobOfStack, type StackJob } from "../../records/model/data_job.ts";
+import { volumeToFill } from "../../jobs/core/job_records.ts";
 
 /**
  * Starts a restore. It can take the place of a stuck restore, which is one with a `Problem`. That
@@ -27,7 +27,7 @@ export function startStackRestore(
   const { tx, nowMs } = context;
   const { name, backup: Backup, aside: Aside, parts: Parts, plain, overwrite, guessedPast } =
     request;
-  const previous = tx.get("backup", name)?.Job;
+  const previous = jobOfStack(tx, name);
   if (previous?.Problem !== undefined) dropStuckRestore(context, name, previous);
   // This throws if the previous job still runs. So from here on, `previous` is a stuck restore.
   checkStackFree(tx, name, "restore");
@@ -40,6 +40,7 @@ export function startStackRestore(
   const job: StackJob = {
     ID: context.newId(),
     Kind: "restore",
+    Stack: name,
     StartedAt: timeText(nowMs),
     Phase: "wait",
     Author: asker?.actor ?? "",

@@ -6,10 +6,11 @@ import { isFolder, nameBatches } from "@/src/model/data/task_data.ts";
 import type { NodeData } from "@/src/model/data/volume.ts";
 import { DATA_CALLS } from "@/src/features/volumes/jobs/data_calls.model.ts";
 import { isProjectPart } from "../../records/model/project_parts.ts";
-import type { JobPart, StackRecord } from "../../records/model/stack_backup.ts";
+import type { StackRecord } from "../../records/model/stack_backup.ts";
 import { BACKUP_CALLS } from "../../repository/model/backup_calls.ts";
 import type { FoundFiles } from "../core/project_parts.ts";
 import { whyFileStays } from "../core/staying_files.ts";
+import type { JobPart } from "../../records/model/data_job.ts";
 
 /** @param record has the paths of today */
 export async function examineFiles(

@@ -15,10 +15,10 @@ import { onAllNodes, whenStackStopped } from "@/src/features/volumes/jobs/job_li
 import { keptNote, unrestoredNames } from "@/src/features/volumes/replace/model/old_data_words.ts";
 import type { NodeShare, PartResult } from "@/src/features/volumes/replace/model/replacement.ts";
 import { dropStaged, replaceOnNodes } from "@/src/features/volumes/replace/calls/replace_steps.ts";
-import type { StackJob } from "../../records/model/stack_backup.ts";
 import { unrestoredField } from "../../records/model/unrestored.ts";
 import type { JobRun } from "../../jobs/job_run.leader.ts";
 import { refuseOtherNames } from "@/src/features/volumes/inventory/leader/other_names.ts";
+import type { StackJob } from "../../records/model/data_job.ts";
 
 /** How often a restore that is stuck halfway is tried again. It is tried until it ends. */
 const STUCK_RETRY_MS = 15_000;

@@ -15,7 +15,7 @@ import { UPDATE_CALLS } from "@/src/features/updates/job/model/update_calls.ts";
 import { nodesForBackups, repositoryAccess } from "../../repository/core/repository_access.ts";
 import { BACKUP_CALLS } from "../../repository/model/backup_calls.ts";
 import { callWithRetries, onAllNodes } from "@/src/features/volumes/jobs/job_link.calls.ts";
-import { recordFrom, type StackJob, type StackRecord } from "../../records/model/stack_backup.ts";
+import { recordFrom, type StackRecord } from "../../records/model/stack_backup.ts";
 import { clusterOf, type View } from "@/src/model/view.ts";
 import type { JobRun } from "../../jobs/job_run.leader.ts";
 import { restoreImage } from "./restore_images.ts";
@@ -23,10 +23,11 @@ import { restoreParts } from "./restore_data.ts";
 import { startServices } from "./start_services.ts";
 import { mayCall } from "@/src/model/upgrade/gate.ts";
 import { recordOfJob } from "../../records/core/old_records.ts";
+import { jobOfStack, type StackJob } from "../../records/model/data_job.ts";
 
 /** @throws FleetError if the restore failed before it has changed anything */
 export function restoreStack(run: JobRun, name: string, job: StackJob): Promise<void> {
-  const readJob = () => run.store.get("backup", name)?.Job;
+  const readJob = () => jobOfStack(run.store, name);
   const storeProgress = (change: ControlArgs<"stack.job-progress">["job"]) =>
     run.perform("stack.job-progress", { name, id: job.ID, job: change });
   let record: StackRecord | undefined;

@@ -8,7 +8,7 @@ import { withPlainVolumes } from "@/src/model/data/plain_volumes.ts";
 import { versionInUse } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import type { Source } from "@/src/features/stacks/records/model/stack.ts";
 import { fileWrites, isReplaced, specsToCreate } from "../core/state_writes.ts";
-import type { StackJob, StackRecord, StackState } from "../../records/model/stack_backup.ts";
+import type { StackRecord, StackState } from "../../records/model/stack_backup.ts";
 import type { JobRun } from "../../jobs/job_run.leader.ts";
 import { storedSentence } from "@/src/features/volumes/inventory/core/volume_records.ts";
 import { restoredFolder } from "../core/project_trust.ts";
@@ -21,6 +21,7 @@ import { noteFailure } from "@/src/features/volumes/jobs/volume_work.leader.ts";
 import { isProjectPart } from "../../records/model/project_parts.ts";
 import { withRestoredOriginals } from "../core/project_parts.ts";
 import { namesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
+import type { StackJob } from "../../records/model/data_job.ts";
 
 /** Brings back all but the data. One write then creates the services and ends the job. */
 export async function startServices(

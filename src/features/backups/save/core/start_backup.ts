@@ -1,5 +1,5 @@
 /**
- * Starts the backup of a volume, by storing the job in its record; the leader then carries it out.
+ * Starts the backup of a volume, by storing its job; the leader then carries it out.
  * The job also covers all volumes and folders that must be saved at the same moment.
  */
 import { factsOf, messageOf } from "@/src/base/errors.ts";
@@ -19,10 +19,11 @@ import { withBackupResult } from "../../records/core/backup_results.ts";
 import { findVolume } from "@/src/features/volumes/inventory/core/volume_records.ts";
 import { checkIdle, reservationOf } from "@/src/core/data/jobs/reservation.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
-import { checkSameData } from "../../jobs/core/job_checks.ts";
-import { type JobRequest, namesField, type NewJob } from "../../jobs/core/new_job.ts";
+import { checkFewNames, checkSameData } from "../../jobs/core/job_checks.ts";
 import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
 import { checkPresent, workingNode } from "@/src/features/volumes/jobs/core/job_checks.ts";
+import { type NewJob, storeJob } from "../../jobs/core/job_records.ts";
+import type { ControlArgs } from "@/src/core/control/methods.ts";
 
 interface BackupStart {
   readonly job: NewJob;
@@ -37,7 +38,11 @@ interface BackupStart {
 }
 
 /** A scheduled backup that cannot start is recorded as failed, so that people find out. */
-export function startBackup({ tx, nowMs }: ControlContext, request: JobRequest, job: NewJob): void {
+export function startBackup(
+  { tx, nowMs }: ControlContext,
+  request: ControlArgs<"volume.start-job">,
+  job: NewJob,
+): void {
   const volume = findVolume(tx, request.name);
   const { name, scheduled = false } = request;
   const turn = scheduled ? scheduledTurn(tx, volume, nowMs) : undefined;
@@ -89,7 +94,7 @@ function recordFailedStart(
 }
 
 /**
- * Stores the job in all volumes that must be saved together with the `named` one. A "partial"
+ * Stores the job for all volumes that must be saved together with the `named` one. A "partial"
  * backup leaves out the parts that fail {@link checkSound}. If the backup cannot be partial, every
  * part must pass that check.
  */
@@ -110,17 +115,14 @@ function storeBackupJob(tx: Transaction, named: Volume, start: BackupStart): voi
     checkIdle(volume);
     if (!mayBePartial) checkSound(tx, volume, NodeID, scheduled);
   }
-  const Job = {
+  checkFewNames(toSave.map(({ ID }) => ID));
+  for (const volume of together) tx.update("volume", withRestartedPlan(tx, volume, start));
+  storeJob(tx, {
     ...start.job,
-    NodeID,
-    ...namesField(toSave.map(({ ID }) => ID)),
+    Parts: sound.toSorted((a, b) => a.Name < b.Name ? -1 : 1),
     ...(Missing.length > 0 && { Missing }),
-    ...(!scheduled && { ByHand: true }),
-  };
-  for (const volume of together) {
-    const restarted = withRestartedPlan(tx, volume, start);
-    tx.update("volume", toSave.includes(volume) ? { ...restarted, Job } : restarted);
-  }
+    ...(scheduled && { Scheduled: true }),
+  });
 }
 
 /** A schedule saves whatever it can. A person's backup must at least save the volume they named. */

@@ -1,15 +1,13 @@
 /**
- * Starts the backups of whole stacks. Starting only checks the request, stores the job in the
- * stack's record, and reserves its volumes; the leader then carries the job out.
+ * Starts the backups of whole stacks. Starting only checks the request, stores the job,
+ * and reserves its volumes; the leader then carries the job out.
  */
 import { FleetError, messageOf } from "@/src/base/errors.ts";
 import type { Asker, ControlContext } from "@/src/core/control/context.ts";
 import { findCluster } from "@/src/core/control/lookup.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
-import { timeText } from "@/src/model/meta.ts";
 import type { View } from "@/src/model/view.ts";
-import type { StackJob } from "../../records/model/stack_backup.ts";
 import { backupCover } from "../../schedules/core/covered_data.ts";
 import {
   absentGlobalParts,
@@ -25,16 +23,16 @@ import {
   stackDatasets,
 } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import { noRepository } from "../../repository/core/repository_access.ts";
-import { sentence } from "../../jobs/core/volume_job_ends.ts";
 import { checkParts, checkSameData } from "../../jobs/core/job_checks.ts";
 import { findVolume } from "@/src/features/volumes/inventory/core/volume_records.ts";
 import { checkIdle, reservationOf } from "@/src/core/data/jobs/reservation.ts";
 import { checkStackFree, jobInTheWay } from "@/src/core/control/jobs.ts";
 import { isReady } from "@/src/core/data/location/reach.ts";
-import { putStackBackups, storeStackJob } from "../../records/core/stack_records.ts";
+import { putStackBackups } from "../../records/core/stack_records.ts";
 import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
 import { checkPresent, workingNode } from "@/src/features/volumes/jobs/core/job_checks.ts";
 import { dataParts, isProjectPart } from "../../records/model/project_parts.ts";
+import { newJob, sentence, storeJob } from "../../jobs/core/job_records.ts";
 
 /**
  * A scheduled backup that cannot start is recorded as failed, so that people find out.
@@ -45,10 +43,10 @@ export function startStackBackup(
   { name, scheduled = false }: ControlArgs<"stack.backup">,
   asker?: Asker,
 ): { id: string } {
-  const { tx, nowMs } = context;
+  const { tx } = context;
   checkStackExists(tx, name);
-  const ID = context.newId();
-  const StartedAt = timeText(nowMs);
+  const job = newJob(context, "backup", asker);
+  const { ID, StartedAt } = job;
   const { sound: Parts, missing: Missing } = sortStackParts(tx, name, scheduled);
   const volumes = dataParts(Parts).map(({ Name }) => findVolume(tx, Name));
   // A scheduled backup gives way to other work on the stack or its volumes. Nothing is stored under
@@ -64,19 +62,15 @@ export function startStackBackup(
     putStackBackups(tx, name, { TriedAt: StartedAt, LastBackup });
     return { id: ID };
   }
-  const job: StackJob = {
-    ID,
-    Kind: "backup",
-    StartedAt,
-    Author: asker?.actor ?? "",
-    Phase: "wait",
+  putStackBackups(tx, name, { TriedAt: StartedAt });
+  storeJob(tx, {
+    ...job,
+    Stack: name,
     Parts,
     LeftOut: leftOutNames(tx, name),
     ...(Missing.length > 0 && { Missing }),
     ...(scheduled && { Scheduled: true }),
-  };
-  putStackBackups(tx, name, { TriedAt: StartedAt });
-  storeStackJob(tx, name, job);
+  });
   return { id: ID };
 }
 

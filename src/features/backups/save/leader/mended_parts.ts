@@ -14,6 +14,7 @@ import { NEVER } from "../../records/model/stack_backup.ts";
 import type { JobRun } from "../../jobs/job_run.leader.ts";
 import { unsoundParts } from "./unsound_parts.ts";
 import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
+import { jobOfStack } from "../../records/model/data_job.ts";
 
 type BackupResult = BackupGaps & { readonly ID: string; readonly At: string };
 
@@ -51,8 +52,8 @@ export class MendedParts {
 }
 
 function partialStackBackups({ store, perform }: JobRun): PartialBackup[] {
-  return [...store.all("backup")].flatMap(({ ID: name, Job, LastBackup: result }) => {
-    if (Job || !result?.Missing || !hasSchedule(store, name)) return [];
+  return [...store.all("backup")].flatMap(({ ID: name, LastBackup: result }) => {
+    if (!result?.Missing || jobOfStack(store, name) || !hasSchedule(store, name)) return [];
     return {
       result,
       sortByStore: () => sortStackParts(store, name, AS_SCHEDULED),
@@ -67,7 +68,7 @@ const hasSchedule = (view: View, stack: string): boolean =>
 /** A volume can have data on several nodes, and each of them has its own last backup. */
 function partialVolumeBackups({ store, perform }: JobRun): PartialBackup[] {
   return [...store.all("volume")].flatMap((volume) => {
-    if (volume.Job || volume.BackupPlan?.Schedule === undefined) return [];
+    if (volume.Reserved || volume.BackupPlan?.Schedule === undefined) return [];
     const name = volume.ID;
     return volume.Places.flatMap((place) => {
       const nodeId = place.NodeID;

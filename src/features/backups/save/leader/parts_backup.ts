@@ -1,10 +1,6 @@
-/**
- * Describes a running backup in one way for volumes and stacks, and divides it among the nodes.
- * Each node saves all of its parts in one snapshot.
- */
+/** The plan of a running backup, and its division among the nodes. Each node takes one snapshot. */
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
-import type { Uncovered } from "@/src/model/data/uncovered.ts";
-import type { KeepRules, MissingPart } from "@/src/model/data/volume_backup.ts";
+import type { MissingPart } from "@/src/model/data/volume_backup.ts";
 import { serviceLabels } from "../core/service_labels.ts";
 import { lineagesOf } from "../../records/core/lineage.ts";
 import { repositoryAccess } from "../../repository/core/repository_access.ts";
@@ -12,12 +8,15 @@ import { namesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import type { BackupSubject } from "../../repository/model/backup_calls.ts";
 import type { JobRun } from "../../jobs/job_run.leader.ts";
 import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
+import type { DataJob } from "../../records/model/data_job.ts";
+import { rulesOf } from "../core/backup_rules.ts";
 
 /** How many slots a snapshot names for each volume or folder. */
 const MAX_NAMED_SLOTS = 20;
 
-/** The parts to save, and the steps in which the backups of volumes and of stacks differ. */
 export interface PartsBackup {
+  readonly job: DataJob;
+  /** Those of the job's parts that the next attempt saves. */
   readonly parts: readonly StackPart[];
   /**
    * The parts that cannot be saved. The backup goes on without them, so they are not in `parts`.
@@ -27,26 +26,6 @@ export interface PartsBackup {
   readonly stopped: readonly StackPart[];
   /** Set if an earlier leader has stopped those tasks already. */
   readonly wasStopped: boolean;
-  /** The arguments that all nodes get unchanged. */
-  readonly subject: Pick<BackupSubject, "execLabel" | "isByHand">;
-  /** Stores the job's phase. `stop` makes the tasks stop, and `run` lets them start again. */
-  setPhase(phase: "stop" | "run", stopped?: readonly StackPart[]): Promise<unknown>;
-  /** When the tasks began to stop. */
-  stoppedAtMs(): number;
-  /**
-   * Runs before each attempt at the final snapshots. The returned function runs after the attempt,
-   * and throws if the snapshots must not be used.
-   */
-  watchForChanges?(): () => void;
-  /**
-   * Joins the nodes' snapshots into one backup, and returns its id. A volume's backup has no such
-   * step, because its only snapshot is the backup.
-   */
-  commit?(parts: readonly Required<StackPart>[], missing: readonly MissingPart[]): Promise<string>;
-  /** The present rules for old backups. With `ownHistory`, they apply to each node separately. */
-  retention(): { keep: KeepRules; hasSchedule: boolean; ownHistory?: boolean };
-  /** The app's data that the backup does not try to save, such as a network file system. */
-  uncovered(): readonly Uncovered[];
 }
 
 /** The work of one node in a backup. */
@@ -80,7 +59,8 @@ function requestFor(
 ): BackupSubject {
   const names = namesOf(parts);
   return {
-    ...backup.subject,
+    isByHand: !backup.job.Scheduled,
+    execLabel: rulesOf(store, backup.job).execLabel,
     access: repositoryAccess(store),
     stack,
     name: names[0],

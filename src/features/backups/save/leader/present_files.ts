@@ -9,8 +9,8 @@ import { DATA_CALLS } from "@/src/features/volumes/jobs/data_calls.model.ts";
 import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
 import type { JobRun } from "../../jobs/job_run.leader.ts";
 import { isProjectPart } from "../../records/model/project_parts.ts";
-import type { JobPart } from "../../records/model/stack_backup.ts";
 import { excludeFlags } from "../uncovered.model.ts";
+import type { JobPart } from "../../records/model/data_job.ts";
 
 /**
  * Leaves out the project parts that are missing, are on a network file system, or lead out of the

@@ -5,11 +5,10 @@ import { isReady } from "@/src/core/data/location/reach.ts";
 import { partsOf } from "@/src/features/volumes/inventory/core/cover.ts";
 import { noteFailure } from "@/src/features/volumes/jobs/volume_work.leader.ts";
 import type { JobRun } from "../../jobs/job_run.leader.ts";
-import type { StackJob } from "../../records/model/stack_backup.ts";
 import { BACKUP_CALLS } from "../../repository/model/backup_calls.ts";
 
 /** Data whose node does not answer keeps the blank that an earlier backup has noted. */
-export async function noteBlanks(run: JobRun, name: string, job: StackJob): Promise<void> {
+export async function noteBlanks(run: JobRun, name: string): Promise<void> {
   const { store } = run;
   const { Exclude = [], Blanks = [] } = store.get("backup", name) ?? {};
   const excluded = partsOf(store, name)
@@ -27,5 +26,5 @@ export async function noteBlanks(run: JobRun, name: string, job: StackJob): Prom
     }
   }
   const blanks = [...byName.values()].filter(({ Name }) => Exclude.includes(Name));
-  await run.perform("stack.job-progress", { name, id: job.ID, job: {}, blanks });
+  await run.perform("stack.blanks", { name, blanks });
 }

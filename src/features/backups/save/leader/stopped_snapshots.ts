@@ -4,7 +4,7 @@
  */
 import { sleep } from "@/src/base/clock.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
-import { timeText } from "@/src/model/meta.ts";
+import { timeMs, timeText } from "@/src/model/meta.ts";
 import { BACKUP_CALLS } from "../../repository/model/backup_calls.ts";
 import {
   type JobLink,
@@ -12,7 +12,7 @@ import {
   POLL_MS,
   whenUnused,
 } from "@/src/features/volumes/jobs/job_link.calls.ts";
-import type { JobRun } from "../../jobs/job_run.leader.ts";
+import type { JobRun, StepContext } from "../../jobs/job_run.leader.ts";
 import { untilOneOffsEnd } from "./wait_for_one_offs.ts";
 import type { NodeBackup, PartsBackup } from "./parts_backup.ts";
 import { type FinalSnapshots, takeFinalSnapshots } from "./final_snapshots.ts";
@@ -25,7 +25,7 @@ const START_MS = 2 * 60_000;
 
 /** Stops the tasks, takes the final snapshots, and lets the tasks start again in any case. */
 export async function stopSaveAndRestart(
-  run: JobRun,
+  run: StepContext,
   backup: PartsBackup,
   nodes: readonly NodeBackup[],
 ): Promise<FinalSnapshots> {
@@ -36,14 +36,14 @@ export async function stopSaveAndRestart(
   // leader has stopped the tasks, their number is unknown, but it was at least one.
   const leastCount = wasStopped ? 1 : 0;
   const taskCounts = countTasks(run, stopped).map((count) => Math.max(count, leastCount));
-  if (!wasStopped) await backup.setPhase("stop", stopped);
-  const beganMs = backup.stoppedAtMs();
+  if (!wasStopped) await run.storeProgress({ Phase: "stop" }, stopped);
+  const beganMs = timeMs(run.job().StoppedAt) || run.clock.now();
   try {
     const snapshots = await saveOnceStopped(run, backup, nodes);
     return { ...snapshots, PauseMs: Math.max(0, run.clock.now() - beganMs) };
   } finally {
     // The commands after the backup need the containers, also after a failure.
-    if (!run.signal.aborted) await backup.setPhase("run");
+    if (!run.signal.aborted) await run.storeProgress({ Phase: "run" });
     await untilTasksAreBack(run, stopped, taskCounts);
   }
 }

@@ -10,14 +10,14 @@ import {
   onAllNodes,
   retrying,
 } from "@/src/features/volumes/jobs/job_link.calls.ts";
-import type { JobRun } from "../../jobs/job_run.leader.ts";
+import type { JobRun, StepContext } from "../../jobs/job_run.leader.ts";
 import { refuseOtherNames } from "@/src/features/volumes/inventory/leader/other_names.ts";
 import type { NodeBackup, PartsBackup } from "./parts_backup.ts";
 import { type FinalSnapshots, takeFinalSnapshots } from "./final_snapshots.ts";
 import { stopSaveAndRestart } from "./stopped_snapshots.ts";
 
 export async function takeSnapshots(
-  run: JobRun,
+  run: StepContext,
   backup: PartsBackup,
   nodes: readonly NodeBackup[],
 ): Promise<FinalSnapshots> {

@@ -16,7 +16,6 @@ import {
   MAX_RECORD_CHARS,
   PIECE_CHARS,
   sealingPassword,
-  type StackJob,
   type StackRecord,
   type StackState,
 } from "../../records/model/stack_backup.ts";
@@ -24,6 +23,7 @@ import type { SavedImage } from "@/src/features/images/model/rescued_image.ts";
 import type { JobRun } from "../../jobs/job_run.leader.ts";
 import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
 import { blanksOfStack } from "../../records/core/blanks.ts";
+import type { StackJob } from "../../records/model/data_job.ts";
 
 export interface SavedStack {
   readonly parts: readonly Required<StackPart>[];
@@ -38,16 +38,16 @@ export interface SavedStack {
 /** Sends the encrypted record in pieces to a node, which stores it. Returns the backup's id. */
 export async function writeStackRecord(
   run: JobRun,
-  stack: string,
   job: StackJob,
   saved: SavedStack,
 ): Promise<string> {
+  const stack = job.Stack;
   const { store } = run.work.options;
   const nodeId = saved.parts[0]!.NodeID;
   const missing = namesOf(saved.missing);
   const access = repositoryAccess(store);
   const node = nameOfNode(store, nodeId);
-  const sealed = await sealRecord(run, recordOf(store, stack, job, saved));
+  const sealed = await sealRecord(run, recordOf(store, job, saved));
   // The last piece also tells the node which snapshots and which version the record is about.
   const last = {
     parts: [...new Set(saved.parts.map((part) => part.Snapshot))],
@@ -68,16 +68,16 @@ export async function writeStackRecord(
   });
 }
 
-function recordOf(view: View, stack: string, job: StackJob, saved: SavedStack): StackRecord {
+function recordOf(view: View, job: StackJob, saved: SavedStack): StackRecord {
   // A name can be missing on one node, and saved on another.
   const savedNowhere = namesOf(saved.missing.filter(({ Cause }) => Cause !== "uncovered"))
     .filter((name) => !saved.parts.some((part) => part.Name === name));
   return {
-    Stack: stack,
+    Stack: job.Stack,
     State: saved.state,
     Images: saved.images,
     LeftOut: [...job.LeftOut ?? [], ...savedNowhere],
-    Blanks: blanksOfStack(view, stack).filter(({ Name }) => job.LeftOut?.includes(Name)),
+    Blanks: blanksOfStack(view, job.Stack).filter(({ Name }) => job.LeftOut?.includes(Name)),
     Parts: saved.parts.map(({ Name, NodeID, Slots, Snapshot }) => {
       const RealPath = job.Parts.find((part) => part.Name === Name)?.RealPath;
       const Node = nameOfNode(view, NodeID);

@@ -9,11 +9,12 @@ import type { ControlContext } from "@/src/core/control/context.ts";
 import { setRepository } from "../../repository/core/repositories.ts";
 import { planBackups } from "./backup_plans.ts";
 import { doubtVolumes } from "../../recovery/core/doubt_volumes.ts";
-import { endJob, progressJob } from "../../jobs/core/volume_job_ends.ts";
+import { endVolumeRestore, progressJob } from "../../jobs/core/volume_job_ends.ts";
+import { endJob } from "../../jobs/core/job_ends.ts";
+import { jobIdOfVolume } from "../../jobs/core/running_jobs.ts";
 import { startJob } from "../../core/volume_jobs.ts";
 import { endMove } from "@/src/features/volumes/moves/core/move_ends.ts";
 import { reportVolumes } from "@/src/features/volumes/inventory/core/volume_reports.ts";
-import { methods } from "../../core/methods.ts";
 import { dropJobs } from "@/src/features/volumes/jobs/core/drop_jobs.ts";
 import { OWN_LEVELS } from "@/src/model/upgrade/format.ts";
 
@@ -50,8 +51,8 @@ function world() {
   const later = (ms: number): ControlContext => ({ ...context, nowMs: context.nowMs + ms });
   const backUp = (at: ControlContext, Problem?: string) => {
     const { id } = startJob(at, { name: "db_data", kind: "backup", scheduled: true });
-    const result = Problem === undefined ? { Snapshot: "12345678" } : { Problem };
-    endJob(at, { name: "db_data", id, result });
+    const result = Problem === undefined ? { Backup: "12345678" } : { Problem };
+    endJob(at, { id, result });
   };
   return { context, tx, volume, later, backUp };
 }
@@ -66,7 +67,7 @@ Deno.test("a scheduled backup happens once, also when the leader changes", () =>
   const { id } = startJob(at, { name: "db_data", kind: "backup", scheduled: true });
   // The running backup is recorded, so a new leader does not start it again.
   assert.deepEqual(due(3 * HOUR_MS + 1), []);
-  endJob(at, { name: "db_data", id, result: { Snapshot: "12345678" } });
+  endJob(at, { id, result: { Backup: "12345678" } });
   assert.deepEqual(due(DAY_MS + 2 * HOUR_MS), []);
   // Several missed backups cause a single run.
   backUp(later(5 * DAY_MS));
@@ -101,7 +102,7 @@ Deno.test("scheduled backups never save an empty volume in place of lost data", 
   assert.equal(volume().LastBackup!.Reason, "other-data");
   // After one manual backup of the new volume, scheduled backups work again.
   const { id } = startJob(context, { name: "db_data", kind: "backup" });
-  endJob(context, { name: "db_data", id, result: { Snapshot: "87654321" } });
+  endJob(context, { id, result: { Backup: "87654321" } });
   backUp(context);
   assert.equal(volume().LastBackup!.Problem, undefined);
   // After the cluster is restored from a backup, the machines may be new ones. Scheduled backups
@@ -123,7 +124,7 @@ Deno.test("a restore sets aside the copy on its node, and keeps other copies apa
   tx.create("node", { ...tx.get("node", "node2")!, ID: "node3", Description: {} });
   tx.update("volume", { ...volume(), Copies: [copy("node2"), copy("node3")] });
   const { id } = startJob(context, restoreOf("db_data"));
-  endJob(context, { name: "db_data", id, result: {} });
+  endVolumeRestore(context, { name: "db_data", id, result: {} });
   assert.deepEqual(volume().Copies, [{ ...copy("node3"), From: "node3" }]);
 });
 
@@ -132,8 +133,8 @@ Deno.test("the node that made the last backup checks it, because others may not 
   const wish = { name: "db_data", kind: "check", snapshot: "12345678" } as const;
   const checkedOn = () => {
     const { id } = startJob(context, wish);
-    const { NodeID } = volume().Job!;
-    endJob(context, { name: "db_data", id, result: {} });
+    const { NodeID } = volume().Reserved!;
+    endJob(context, { id, result: {} });
     return NodeID;
   };
   assert.equal(checkedOn(), "node1");
@@ -180,9 +181,9 @@ Deno.test("scheduled backups take the data of each node in turn, if nodes have d
   const due = (at: ControlContext) => dueBackups(tx, at.nowMs);
   const backUp = (at: ControlContext, Problem?: string) => {
     const { id } = startJob(at, { name: "db_data", kind: "backup", scheduled: true });
-    const node = volume().Job?.NodeID;
-    const result = Problem === undefined ? { Snapshot: "12345678" } : { Problem };
-    endJob(at, { name: "db_data", id, result });
+    const node = volume().Reserved?.NodeID;
+    const result = Problem === undefined ? { Backup: "12345678" } : { Problem };
+    endJob(at, { id, result });
     return node;
   };
   assert.deepEqual(due(context), []);
@@ -238,7 +239,7 @@ Deno.test("after a restore, the service's tasks use the restored data", () => {
   const { id } = begin("db_data");
   assert.throws(() => begin("db_data"), /a restore of db_data runs already/);
   assert.ok(progressJob(context, { name: "db_data", id, job: { Phase: "stop" } }));
-  endJob(context, { name: "db_data", id, result: {} });
+  endVolumeRestore(context, { name: "db_data", id, result: {} });
   const [old, restored] = volume().Places;
   assert.deepEqual([old!.NodeID, restored!.NodeID], ["node1", "node2"]);
   assert.deepEqual(restored!.Users?.map(({ Slot }) => Slot), ["db.1"]);
@@ -258,7 +259,7 @@ Deno.test("invalid input is refused with the fix", () => {
     /not a snapshot/,
   );
   assert.throws(
-    () => methods["volume.cancel-job"](context, { name }),
+    () => jobIdOfVolume(context.tx, name),
     /no backup, restore or check/,
   );
   const set = (url: string, env = {}) => () => setRepository(context, { ...REPOSITORY, url, env });

@@ -14,16 +14,18 @@ import { stackDatasets } from "@/src/features/volumes/inventory/core/stack_data.
 import { areBackupsInDoubt } from "../../records/model/repository_check.ts";
 import { backedUp, dueAfter, hasDataToSave } from "./stack_schedules.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
+import { jobOfStack } from "../../records/model/data_job.ts";
 
 /** Limit for the number of stacks with their own time series. */
 const MAX_SERIES = 2_000;
 
 /** Why the stack's backup has failed, is partial or is overdue. Undefined if all is well. */
 export function stackTrouble(view: View, stack: string, nowMs: number): string | undefined {
-  const { Job, LastBackup, GoodBackup } = view.get("backup", stack) ?? {};
+  const { LastBackup, GoodBackup } = view.get("backup", stack) ?? {};
   if (LastBackup?.Problem !== undefined) return `the last backup failed: ${LastBackup.Problem}`;
   if (LastBackup?.Missing) return `the last backup ${missingText(LastBackup.Missing)}`;
-  const isBackupRunning = Job?.Kind === "backup" && Job.Phase !== "wait";
+  const job = jobOfStack(view, stack);
+  const isBackupRunning = job?.Kind === "backup" && job.Phase !== "wait";
   if (isBackupRunning) return undefined;
   // `GoodBackup` is the last whole backup. It may be in a repository that is no longer used.
   const overdue = oldRepositoryWarning(view, GoodBackup) ??

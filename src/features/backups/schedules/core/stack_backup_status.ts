@@ -6,7 +6,7 @@ import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import { type Applied, type ChangeEvent, clusterOf, type View } from "@/src/model/view.ts";
 import { failureOf } from "../../records/model/missing_parts.ts";
-import type { StackDataStatus, StackJob } from "../../records/model/stack_backup.ts";
+import type { StackDataStatus } from "../../records/model/stack_backup.ts";
 import { backupCover } from "./covered_data.ts";
 import { namesOf, stackDatasets } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import { nodeOfProject } from "@/src/model/stacks/project_home.ts";
@@ -15,6 +15,7 @@ import { stackTrouble } from "./stack_backup_problems.ts";
 import { planOf, runningStacks } from "./stack_schedules.ts";
 import type { BackupCheck } from "@/src/model/data/volume_backup.ts";
 import { isProjectPart } from "../../records/model/project_parts.ts";
+import { jobOfStack, type StackJob } from "../../records/model/data_job.ts";
 
 /** The event for a backup or restore that this change has ended. Undefined for any other change. */
 export function stackEvent({ object, previous }: Applied<"backup">): ChangeEvent | undefined {
@@ -45,8 +46,9 @@ function jobStatus(job: StackJob): NonNullable<StackDataStatus["Job"]> {
 
 /** The state of a stack's data and backups, as the API reports it. */
 export function stackStatus(view: View, stack: string, nowMs: number): StackDataStatus {
-  const { Exclude = [], Job, LastBackup, GoodBackup, LastRestore, Plan: ownPlan } =
+  const { Exclude = [], LastBackup, GoodBackup, LastRestore, Plan: ownPlan } =
     view.get("backup", stack) ?? {};
+  const job = jobOfStack(view, stack);
   const Plan = planOf(view, stack);
   const Problem = stackTrouble(view, stack, nowMs);
   const move = [...view.all("volume")].find(({ Move }) => Move?.Stack === stack)?.Move;
@@ -64,7 +66,7 @@ export function stackStatus(view: View, stack: string, nowMs: number): StackData
     ...(Plan && { Plan }),
     // Whether the stack follows the schedule for all stacks.
     IsCommon: Plan?.Schedule !== undefined && ownPlan?.Schedule === undefined,
-    ...(Job && { Job: jobStatus(Job) }),
+    ...(job && { Job: jobStatus(job) }),
     ...(node && { Home: nameOfNode(view, node.ID) }),
     ...(move && { MovingTo: nameOfNode(view, move.To) }),
     ...(LastBackup && { LastBackup }),

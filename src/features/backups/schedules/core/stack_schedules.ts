@@ -18,6 +18,7 @@ import { stackNames, takenDownMs } from "@/src/features/stacks/versions/model/st
 import type { Service } from "@/src/model/services/service.ts";
 import { backupCover } from "./covered_data.ts";
 import { isProjectPart } from "../../records/model/project_parts.ts";
+import { jobOfStack } from "../../records/model/data_job.ts";
 
 /**
  * The plan that applies to the stack. A stack without a schedule of its own follows the common
@@ -96,8 +97,8 @@ export function dueStacks(view: View, nowMs: number): string[] {
 }
 
 function isStackDue(view: View, stack: string, nowMs: number): boolean {
-  const { Job, TriedAt, LastBackup } = view.get("backup", stack) ?? {};
-  if (Job) return false;
+  if (jobOfStack(view, stack)) return false;
+  const { TriedAt, LastBackup } = view.get("backup", stack) ?? {};
   const dueMs = dueAfter(view, stack, TriedAt);
   if (dueMs === NEVER_DUE) return false;
   const isRetryDue = LastBackup?.Problem !== undefined && timeMs(LastBackup.At) + RETRY_MS <= nowMs;

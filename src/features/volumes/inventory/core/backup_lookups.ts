@@ -1,12 +1,14 @@
 /** What the feature `backups` adds to the answers about volumes and stacks. */
 import { controlFeatures } from "@/src/core/control/feature.ts";
-import type { JobResult } from "@/src/model/data/volume_backup.ts";
+import type { JobResult, VolumeJob } from "@/src/model/data/volume_backup.ts";
 import type { View } from "@/src/model/view.ts";
 import type { ListedVolume } from "../volume_list.model.ts";
 
 export interface BackupLookups {
   /** Whether the stack has a schedule, a job or a result of backups. */
   knowsStack(view: View, stack: string): boolean;
+  /** What a running job knows beyond its reservation. */
+  progressOf(view: View, jobId: string): Pick<VolumeJob, "Bytes" | "Replacing" | "Problem">;
   /** The volumes and folders that the backups of stacks leave out. */
   leftOut(view: View): ReadonlySet<string>;
   /** What the checks of the repository say about a volume's backup. */

@@ -1,9 +1,9 @@
-/** Reserves and releases the volumes of a whole stack's backup, restore or update. */
+/** Reserves and releases the volumes of a backup, restore, check or update. */
 import { saveVolume } from "@/src/core/control/volume_places.ts";
 import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
-import type { StackReservation } from "@/src/model/data/volume_backup.ts";
+import type { JobReservation } from "@/src/model/data/volume_backup.ts";
 import type { StackPart } from "../stack_data.model.ts";
 
 interface Claim {
@@ -19,14 +19,14 @@ const withoutReservation = ({ Job: _, Reserved: __, ...volume }: Volume): Volume
 /** Marks the volumes of all parts. This replaces an earlier mark, in `Reserved` or in `Job`. */
 export function reserve(
   tx: Transaction,
-  job: Omit<StackReservation, "NodeID" | "Stops" | "Slots">,
+  job: Omit<JobReservation, "NodeID" | "Stops" | "Slots">,
   { parts: allParts, stopped, restores }: Claim,
 ): void {
   for (const [name, parts] of Map.groupBy(allParts, ({ Name }) => Name)) {
     // `Stops` lists the nodes on which no task may use this volume now. `NodeID` is just one of the
     // nodes on which the job works with it.
     const Stops = stopped.filter(({ Name }) => Name === name).map(({ NodeID }) => NodeID);
-    const Reserved: StackReservation = {
+    const Reserved: JobReservation = {
       ...job,
       NodeID: Stops[0] ?? parts[0]!.NodeID,
       ...(Stops.length > 0 && { Stops }),

@@ -18,6 +18,7 @@ import { publicRoute, type Route } from "@/src/api/routes/route.ts";
 import { servicesWith } from "../../inventory/core/volume_users.ts";
 import { publicVolume } from "../public_volume.model.ts";
 import { listRoute } from "./measured_volumes.ts";
+import { backupLookups } from "../../inventory/core/backup_lookups.ts";
 
 export const volumeRoutes: readonly Route[] = [
   listRoute,
@@ -45,8 +46,9 @@ function volumeDetails(view: View, name: string, nowMs: number) {
   const { Reserved, ...record } = volume;
   return {
     ...record,
-    // Clients know a stack's reservation of the volume only in the form of a job.
-    ...(Reserved && { Job: asVolumeJob(Reserved) }),
+    // Clients know a reservation of the volume only in the form of a job.
+    ...(Reserved &&
+      { Job: { ...asVolumeJob(Reserved), ...backupLookups(view)?.progressOf(view, Reserved.ID) } }),
     Name: name,
     Data: listVolumes(view, nowMs).filter((row) => row.Name === name),
     Services: servicesWith(view, name),

@@ -1,0 +1,102 @@
+/**
+ * The table `job`: the backups, restores and checks that wait or run. A job works on a set of parts,
+ * and reserves their volumes. Its record goes when it ends.
+ */
+import { bool, type Infer, int, list, map, obj, oneOf, opt, str } from "@/src/model/json.ts";
+import { metaFields } from "@/src/model/meta.ts";
+import { PastTask } from "@/src/model/tasks/past_task.ts";
+import type { View } from "@/src/model/view.ts";
+import { JOB_KINDS, MissingPart } from "@/src/model/data/volume_backup.ts";
+import { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
+import { dataParts } from "./project_parts.ts";
+
+/** A path of a backup, and the path that takes its place in a restore. */
+const PathMove = obj({ From: str, To: str });
+export type PathMove = Infer<typeof PathMove>;
+
+/** For a project part, `RealPath` is where its links led when a node was asked. */
+export const JobPart = obj({ ...StackPart.entries, RealPath: opt(str) });
+export type JobPart = Infer<typeof JobPart>;
+
+export const jobFields = {
+  Kind: oneOf(JOB_KINDS),
+  /** Set if the job takes a whole stack. Its version and services then come with the parts. */
+  Stack: opt(str),
+  StartedAt: str,
+  Author: str,
+  /**
+   * `wait`: the job has not begun. `run`: nodes read or fetch data. `stop`: tasks are stopped for
+   * the job. `start`: all data of a stack is restored, and only its services are missing.
+   */
+  Phase: oneOf(["wait", "run", "stop", "start"]),
+  Parts: list(JobPart),
+  Scheduled: opt(bool),
+  /** The names that a stack's backup leaves out. */
+  LeftOut: opt(list(str)),
+  /** The parts that could not be saved at a backup's start, and are not in `Parts`. */
+  Missing: opt(list(MissingPart)),
+  /** The stack's backup that a restore brings back. */
+  Backup: opt(str),
+  /** When that backup was made. */
+  BackupAt: opt(str),
+  /** The folders that have moved since the restored state. `Parts` has their present names. */
+  Moved: opt(list(PathMove)),
+  /** What a restore does not bring back, for the job's result. */
+  Unrestored: opt(list(str)),
+  /** Set instead of `Backup` for an undo: the start of the restore that has set the data aside. */
+  Aside: opt(str),
+  /**
+   * Set only if a person with the role "deployer" restores, who must not reach a host's folders.
+   * For each service, it lists the volumes that must have no driver options.
+   */
+  Plain: opt(map(list(str))),
+  /**
+   * Set while a restore may have changed the data. The tasks then stay stopped, and only another
+   * restore can take the job's place.
+   */
+  Replacing: opt(bool),
+  /** Why a restore with `Replacing` has not finished. The leader keeps trying. */
+  Problem: opt(str),
+  /** Set while tasks are stopped for the job. */
+  StoppedAt: opt(str),
+  /** What a check has read so far. A restore has it once the nodes have fetched the data. */
+  Bytes: opt(int),
+  /** The person allows a restore to delete the old data if the disk has no room to keep it. */
+  Overwrite: opt(bool),
+  /** The tasks that had already ended when a restore stopped the services. */
+  Past: opt(list(PastTask)),
+  /** A guess at the tasks that had ended at the backup, if its record has no `Past`. */
+  GuessedPast: opt(list(PastTask)),
+  /** In the phase `start`: the note on the replaced data, kept here for the job's result. */
+  Note: opt(str),
+};
+
+export const JobRecord = obj({ ...metaFields, ...jobFields });
+export type DataJob = Omit<Infer<typeof JobRecord>, "Version" | "CreatedAt" | "UpdatedAt">;
+export type StackJob = DataJob & { readonly Stack: string };
+
+/** The fields that change while a job runs. */
+export type JobChange = Partial<
+  Pick<DataJob, "Phase" | "Bytes" | "Problem" | "Replacing" | "Note" | "Unrestored">
+>;
+
+declare module "@/src/model/objects.ts" {
+  interface Objects {
+    job: Infer<typeof JobRecord>;
+  }
+}
+
+export const isOfStack = (job: DataJob): job is StackJob => job.Stack !== undefined;
+
+/** A stack has at most one job of its own. The jobs of its single volumes do not count. */
+export function jobOfStack(view: View, stack: string): StackJob | undefined {
+  const restore = view.get("backup", stack)?.Job;
+  if (restore) return { ...restore, Stack: stack };
+  const jobs: DataJob[] = [...view.all("job")];
+  return jobs.filter(isOfStack).find((job) => job.Stack === stack);
+}
+
+/** Those of the job's parts that are data. Only a stack's job has project parts. */
+export function dataAmong<Part extends StackPart>(job: DataJob, parts: readonly Part[]): Part[] {
+  return isOfStack(job) ? dataParts(parts) : [...parts];
+}
