@@ -21,10 +21,10 @@ export function whySpared(
     return readiness === "failed" || readiness === "blocked" ? undefined : "is not stopped";
   }
   if (stopped) return "stays stopped";
-  if (scheduled && (action === "restart" || mode.endsWith("job"))) return "keeps its schedule";
+  if (scheduled) return action === "restart" ? "keeps its schedule" : undefined;
   if (mode.endsWith("job")) return "is a job, and stays as it is";
   // A start or a restart would repeat its work, such as a migration.
-  if (!scheduled && finished > 0 && finished >= wanted) return "has finished, and stays as it is";
+  if (finished > 0 && finished >= wanted) return "has finished, and stays as it is";
   return action === "restart" && wanted === 0 ? "has no replicas" : undefined;
 }
 

@@ -17,6 +17,7 @@ Deno.test("actions on a stack repeat no job, and restart no stopped service", ()
   assert.deepEqual(actions({ mode: "global" }), ["restart", "stop"]);
   assert.deepEqual(actions({ scheduled: true, finished: 1 }), ["stop"]);
   assert.deepEqual(actions({ mode: "replicated-job" }), []);
+  assert.deepEqual(actions({ mode: "replicated-job", scheduled: true }), ["stop"]);
   assert.deepEqual(actions({ finished: 1 }), []);
 });
 

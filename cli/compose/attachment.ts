@@ -8,7 +8,7 @@ import { stopServices } from "./lifecycle.ts";
 import { logName, LogPrinter } from "./log_printer.ts";
 import { findProject, type Project } from "./project.ts";
 import { haveEnded, type Look, look, watch } from "./watch.ts";
-import { isJobMode, modeOf } from "@/src/model/services/service.ts";
+import { canBeStopped } from "@/src/model/services/stopped.ts";
 
 /** The exit codes of a program after SIGINT and after SIGTERM. */
 const [INTERRUPTED, STOPPED] = [130, 143];
@@ -142,7 +142,7 @@ export class Attachment {
     if (!last || cause) {
       context.warn(last ? "Aborting on container exit" : "Stopping the services");
       const named = among(project, this.#keys.length > 0 ? this.#keys : this.#wanted);
-      const services = named.services.filter(({ service }) => !isJobMode(modeOf(service.Spec)));
+      const services = named.services.filter(({ service }) => canBeStopped(service.Spec));
       // A container that has not started can still have the exit code of an earlier run.
       const before = cause ? (await look(context, watched, true)).containers : [];
       stopped.push(...exits.take(before));

@@ -23,7 +23,7 @@ const namesOf = (cluster: CliCluster, fits = (_: Parameters<typeof isStopped>[0]
 
 const noLogs = ({ path }: { path: string }) => path.endsWith("/logs") ? logAnswer([]) : undefined;
 
-Deno.test("stop begins with the dependents, and only compose up starts them again", async () => {
+Deno.test("stop begins with the dependents, and up starts them again", async () => {
   await using cluster = composeCluster();
   const fleet = typing(cluster);
   await fleet("compose up -d");
@@ -31,10 +31,31 @@ Deno.test("stop begins with the dependents, and only compose up starts them agai
     (await fleet("compose stop")).err,
     "Container work-web-1 Stopped\nContainer work-db-1 Stopped\n",
   );
-  await fleet("up -d");
+  await fleet("stack deploy -d -c compose.yaml work");
   assert.deepEqual(namesOf(cluster, isStopped), ["work_db", "work_web"]);
   await fleet("compose up -d db");
   assert.deepEqual(namesOf(cluster, isStopped), ["work_web"]);
+  const { code, err } = await fleet("up");
+  assert.deepEqual([code, namesOf(cluster, isStopped)], [0, []]);
+  assert.doesNotMatch(err, /stopped/);
+});
+
+Deno.test("a scheduled job stops and starts with its app", async () => {
+  await using cluster = composeCluster();
+  const fleet = typing(
+    cluster,
+    `services:
+  web: {image: x}
+  clean: {image: x, deploy: {mode: replicated-job, labels: {fleet.schedule: "@daily"}}}`,
+  );
+  await fleet("compose create");
+  for (const line of ["compose start", "compose restart", "up", "start --all work_*"]) {
+    assert.deepEqual(namesOf(cluster, isStopped), ["work_clean", "work_web"], line);
+    await fleet(line);
+    assert.deepEqual(namesOf(cluster, isStopped), [], line);
+    assert.equal((await fleet("compose stop")).code, 0);
+  }
+  assert.equal(cluster.service("work_clean")!.JobStatus!.JobIteration.Index, 0);
 });
 
 Deno.test("down keeps orphans and other profiles, and -v keeps their volumes", async () => {

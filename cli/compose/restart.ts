@@ -5,6 +5,7 @@ import { openProject, projectFlags } from "./project.ts";
 import { listContainers } from "./containers.ts";
 import { editedFiles, operate } from "../jobs/operate.ts";
 import { isJobMode, modeOf } from "@/src/model/services/service.ts";
+import { isStopped } from "@/src/model/services/stopped.ts";
 import { untilServed } from "../project/addresses.ts";
 
 export const verb = defineVerb({
@@ -15,9 +16,11 @@ export const verb = defineVerb({
   async run(given, keys, { noDeps = false, timeout }) {
     const context = { ...given, print: given.warn };
     const project = await openProject(context, keys);
-    // A restart would be an extra run of a service with a schedule.
-    const named = project.services.map(({ service }) => service)
-      .filter(({ Spec, Schedule }) => !isJobMode(modeOf(Spec)) && (keys.length > 0 || !Schedule));
+    const named = project.services.map(({ service }) => service).filter(({ Spec, Schedule }) => {
+      if (isStopped(Spec)) return true;
+      // A restart would be an extra run of a service with a schedule.
+      return !isJobMode(modeOf(Spec)) && (keys.length > 0 || !Schedule);
+    });
     const chosen = noDeps ? named : await withDependents(context, named);
     const filesOf = await editedFiles(context, chosen, projectFlags(context));
     const containers = await listContainers(context.client, {

@@ -10,7 +10,7 @@ export const verb = defineVerb({
       .flag("-d, --detach", "Do not wait until the tasks have ended")
       .addHelpText(
         "after",
-        "\nA service stops after those that depend on it.\nThe services stay, with no tasks. Those of a Compose project keep their containers.\nDeployments and rollbacks leave them stopped until fleet start.",
+        "\nA service stops after those that depend on it.\nThe services stay, with no tasks. Those of a Compose project keep their containers.\nThey stay stopped until fleet start or fleet up. So does the schedule of a job.",
       )
       .examples("fleet stop web", "fleet stop --all 'test-*'"),
   async run(context, patterns, { all = false, detach }) {

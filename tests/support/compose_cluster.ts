@@ -2,6 +2,7 @@
 import { concatBytes } from "@/src/base/concat_bytes.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
 import { replicasOf } from "@/src/model/services/service.ts";
+import { isStopped } from "@/src/model/services/stopped.ts";
 import type { TaskStatus } from "@/src/model/tasks/task.ts";
 import { CliCluster } from "./cli_cluster.ts";
 import { makeTask } from "./make_task.ts";
@@ -36,6 +37,7 @@ function placeTasks(tx: Transaction): void {
   const wanted = new Set<string>();
   for (const { ID: ServiceID, Spec, SpecVersion } of [...tx.all("service")]) {
     const fate = FATES[Spec.TaskTemplate!.ContainerSpec!.Image!.split(":")[0]!];
+    if (isStopped(Spec)) continue;
     for (let Slot = 1; Slot <= replicasOf(Spec); Slot++) {
       // The first has the id that CliCluster would give it.
       const id = `${Spec.Name}-${SpecVersion?.Index}${Slot > 1 ? `-${Slot}` : ""}`;

@@ -142,7 +142,7 @@ function Buttons({ service, may }: { service: ServiceRow; may(action: ServiceAct
       {service.mode === "replicated" && <Ask id={id} action="scale">Scale…</Ask>}
       <Ask id={id} action="restart">Restart…</Ask>
       <Ask id={id} action="rollback" disabled={!service.canRollBack}>Roll back…</Ask>
-      {(service.mode === "global"
+      {(service.mode === "global" || service.scheduled
         ? !service.stopped
         : service.mode === "replicated" && service.replicas > 0) && (
         <Ask id={id} action="stop">Stop…</Ask>

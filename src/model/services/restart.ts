@@ -23,17 +23,19 @@ export function restartOrder(spec: ServiceSpec): UpdateOrder {
 /**
  * The spec that makes a service restart its tasks. A stopped service is only started.
  * @param nodeId the node to which the service moves
- * @throws FleetError invalid for jobs, which run once
+ * @throws FleetError invalid for a job that is not stopped
  */
 export function restartedSpec(spec: ServiceSpec, nodeId?: string): ServiceSpec {
+  const resumed = resumedSpec(spec);
+  if (resumed && nodeId === undefined) return resumed;
   if (isJobMode(modeOf(spec))) {
     throw new FleetError(
       "invalid",
       `${spec.Name} is a job: "fleet service update --force ${spec.Name}" runs it again`,
     );
   }
-  if (nodeId === undefined) return resumedSpec(spec) ?? forced(spec);
-  const next = forced(resumedSpec(spec) ?? spec);
+  if (nodeId === undefined) return forced(spec);
+  const next = forced(resumed ?? spec);
   const { Placement } = next.TaskTemplate!;
   const others = (Placement?.Constraints ?? []).filter((text) => !/^node\.id\b/.test(text));
   const Constraints = [...others, `node.id==${nodeId}`];

@@ -15,5 +15,8 @@ export const CRONJOB = "swarm.cronjob";
 export const isCronjob = ({ Labels = {} }: ServiceSpec): boolean =>
   ownLabel(Labels, SCHEDULE_LABEL) === undefined && isTrue(Labels, `${CRONJOB}.enable`);
 
+export const hasSchedule = (spec: ServiceSpec): boolean =>
+  ownLabel(spec.Labels ?? {}, SCHEDULE_LABEL) !== undefined || isCronjob(spec);
+
 export const isTrue = (labels: Labels, label: string): boolean =>
   ["1", "t", "true"].includes((labels[label] ?? "").toLowerCase());

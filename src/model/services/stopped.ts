@@ -1,30 +1,39 @@
 /**
- * The changes to a spec that `fleet stop` and `fleet start` make. A stopped service has a label
- * with the number of replicas to restore and, unless it is global, 0 replicas.
+ * The changes to a spec that `fleet stop` and `fleet start` make. A stopped service has a label. A
+ * replicated service also has 0 replicas, and its label has the number to restore.
  */
 import { FleetError } from "../../base/errors.ts";
-import { isCronjob } from "./schedule_labels.ts";
+import { hasSchedule, isCronjob } from "./schedule_labels.ts";
 import type { ServiceSpec } from "./service_spec.ts";
 import { keepScaled } from "./scaling.ts";
 import { isJobMode, modeOf } from "./service.ts";
 
 /** Label that records a stopped service's replica count, for `fleet start` to restore. */
 export const STOPPED = "fleet.stopped.replicas";
-/** The label's value for a global service. */
-const GLOBAL = "global";
+
+/** The label's value in the modes that have no replica count. Undefined for a replicated service. */
+function markOf(spec: ServiceSpec): string | undefined {
+  if (isJobMode(modeOf(spec))) return "job";
+  return spec.Mode?.Global ? "global" : undefined;
+}
 
 /** Whether a user has stopped the service, and has not scaled it up since. */
-export function isStopped({ Labels, Mode }: ServiceSpec): boolean {
-  if (Mode?.Global) return Labels?.[STOPPED] === GLOBAL;
-  return Labels?.[STOPPED] !== undefined && Mode?.Replicated?.Replicas === 0;
+export function isStopped(spec: ServiceSpec): boolean {
+  const label = spec.Labels?.[STOPPED];
+  if (label === undefined) return false;
+  return label === markOf(spec) || spec.Mode?.Replicated?.Replicas === 0;
 }
+
+/** A job without a schedule runs once, so a start could not undo its stop. */
+export const canBeStopped = (spec: ServiceSpec): boolean =>
+  !isJobMode(modeOf(spec)) || hasSchedule(spec);
 
 /**
  * Returns the spec changed so that the service stops, or undefined if there is nothing to stop.
- * @throws FleetError invalid for a job
+ * @throws FleetError invalid for a job without a schedule
  */
 export function stoppedSpec(spec: ServiceSpec): ServiceSpec | undefined {
-  if (isJobMode(modeOf(spec))) {
+  if (!canBeStopped(spec)) {
     throw new FleetError(
       "invalid",
       `${spec.Name} is a job, which cannot be stopped: use "fleet service rm ${spec.Name}"`,
@@ -34,15 +43,16 @@ export function stoppedSpec(spec: ServiceSpec): ServiceSpec | undefined {
 }
 
 function hasNothingToStop(spec: ServiceSpec): boolean {
-  // A global service has no replica count, and a swarm-cronjob service can have 0 between its runs.
-  if (isCronjob(spec) || spec.Mode?.Global) return isStopped(spec);
+  // A swarm-cronjob service can have 0 replicas between its runs.
+  if (isCronjob(spec) || markOf(spec)) return isStopped(spec);
   return spec.Mode?.Replicated?.Replicas === 0;
 }
 
 /** Marks a service as stopped, even if it has no replicas anyway. */
 export function withStop(spec: ServiceSpec): ServiceSpec {
   if (isStopped(spec)) return spec;
-  if (spec.Mode?.Global) return { ...spec, Labels: { ...spec.Labels, [STOPPED]: GLOBAL } };
+  const mark = markOf(spec);
+  if (mark) return { ...spec, Labels: { ...spec.Labels, [STOPPED]: mark } };
   const replicas = spec.Mode?.Replicated?.Replicas;
   return {
     ...spec,
@@ -57,7 +67,7 @@ export function withStop(spec: ServiceSpec): ServiceSpec {
 export function resumedSpec(spec: ServiceSpec): ServiceSpec | undefined {
   const { [STOPPED]: before, ...Labels } = spec.Labels ?? {};
   if (before === undefined || !isStopped(spec)) return undefined;
-  if (spec.Mode?.Global) return { ...spec, Labels };
+  if (markOf(spec)) return { ...spec, Labels };
   return { ...spec, Labels, Mode: { Replicated: { Replicas: Number(before) } } };
 }
 
@@ -66,7 +76,7 @@ export function resumedSpec(spec: ServiceSpec): ServiceSpec | undefined {
  * for the start.
  */
 export function keepStopped(next: ServiceSpec, current: ServiceSpec): ServiceSpec {
-  if (!isStopped(current) || isJobMode(modeOf(next))) return next;
+  if (!isStopped(current) || !canBeStopped(next)) return next;
   const running = resumedSpec(current)!;
   return withStop(keepScaled(next, running));
 }

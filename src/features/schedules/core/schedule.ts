@@ -55,7 +55,7 @@ export function keepSchedule(draft: Draft): void {
   const { service, nowMs } = draft;
   const schedule = ownSchedule(draft.situation.view, service);
   if (!schedule) return forget(draft);
-  const status = statusOf(draft, schedule);
+  const status = withoutStoppedRuns(draft, statusOf(draft, schedule));
   const afterMs = timeMs(status.After);
   const dueMs = latestDue(schedule, afterMs, nowMs);
   const waits = dueMs !== undefined && awaitsTurn(draft, schedule, dueMs);
@@ -67,6 +67,13 @@ export function keepSchedule(draft: Draft): void {
     decide(draft, schedule, { ...status, After: timeText(dueMs), Runs: runs }, dueMs);
   }
   draft.wakeAt(schedule.rule.next(dueMs ?? afterMs) ?? Infinity);
+}
+
+/** Ends the open runs of a stopped job. The orchestrator then stops their tasks. */
+function withoutStoppedRuns({ service, nowMs }: Draft, status: ScheduleStatus): ScheduleStatus {
+  const isStoppedJob = isJobMode(modeOf(service.Spec)) && isStopped(service.Spec);
+  if (!isStoppedJob || !status.Runs.some(({ State }) => State === "running")) return status;
+  return { ...status, Runs: replaceOpenRuns(status.Runs, timeText(nowMs)) };
 }
 
 /** As in `fleet restart`, a dependency restarts first. The wait ends well before the run is missed. */

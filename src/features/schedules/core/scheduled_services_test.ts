@@ -73,6 +73,26 @@ Deno.test("a service with swarm-cronjob's labels does not run while it is stoppe
   }
 });
 
+Deno.test("a stop ends the run of a scheduled job, and skips its runs until the start", async () => {
+  for (const Mode of [{ ReplicatedJob: {} }, { GlobalJob: {} }]) {
+    const cluster = created({ Labels: { "fleet.schedule": "@hourly" }, Mode });
+    cluster.addNode("n1");
+    const runs = () => cluster.service("app").Schedule?.Runs.map(({ State }) => State);
+    const wanted = () =>
+      [...cluster.store.all("task")].filter(({ DesiredState }) => DesiredState === "complete");
+    await cluster.advance(3_600_000);
+    assert.equal(wanted().length, 1);
+    update(cluster, (spec) => stoppedSpec(spec)!);
+    await cluster.advance(3_600_000);
+    assert.deepEqual([runs(), wanted()], [["replaced", "skipped"], []]);
+    update(cluster, (spec) => resumedSpec(spec)!);
+    cluster.settle();
+    assert.deepEqual(wanted(), []);
+    await cluster.advance(3_600_000);
+    assert.equal(runs()?.at(-1), "running");
+  }
+});
+
 Deno.test("an impossible schedule is refused, but only causes a warning in labels of swarm-cronjob", () => {
   const job = { ReplicatedJob: {} };
   assert.throws(

@@ -77,7 +77,10 @@ const Selection = obj({
   /** No secret or config that a service uses is replaced. */
   NoRecreate: opt(bool),
   Scale: opt(map(uint)),
-  /** With `true`, stopped services start. With `false`, new services are created as stopped. */
+  /**
+   * Only `fleet compose` sets it. With `true`, finished services run again. With `false`, nothing
+   * starts, and new services are created as stopped.
+   */
   Start: opt(bool),
 });
 export type Selection = Infer<typeof Selection>;

@@ -273,7 +273,8 @@ function needsUpdate(view: View, operation: NewOperation, service: Service): boo
     return !isStopped(Spec) && !isSpared;
   }
   if (operation.Kind === "start") {
-    const rests = isStopped(Spec) || states.includes("stopped") || allAreIn([...ENDED, "blocked"]);
+    if (isStopped(Spec)) return true;
+    const rests = states.includes("stopped") || allAreIn([...ENDED, "blocked"]);
     return rests && !isJobMode(modeOf(Spec));
   }
   return true;

@@ -13,7 +13,7 @@ import { stackService } from "@/src/model/stacks/compose_labels.ts";
 import { REPO_LABEL } from "@/src/model/stacks/repo_names.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Renewal } from "../../data/core/anonymous_volumes.ts";
-import type { DeployRequest } from "../../request/request.model.ts";
+import { type DeployRequest, unknownService } from "../../request/request.model.ts";
 import { withLastProxies } from "./planned_proxies.ts";
 import { earlierImages, type ImageHistory, lastImages } from "../../images/core/image_history.ts";
 import type { Version } from "../../records/model/stack.ts";
@@ -194,12 +194,11 @@ function withKeptSettings(
 
 /** The draft for `fleet compose run`: only the service `key`, with the files that it uses. */
 function oneOffDraft(stack: string, key: string, draft: WholeDraft): Omit<Draft, "notes"> {
-  const selection = { Services: [key], Inactive: [] };
-  const withDependencies = selected(draft.whole, draft.observed, stack, selection);
-  const services = withDependencies.services.filter(({ name }) =>
-    name === stackService(stack, key)
-  );
-  const plan = { ...withDependencies, services, gone: [] };
+  const services = draft.whole.services.filter(({ name }) => name === stackService(stack, key));
+  if (services.length === 0) {
+    throw unknownService(key, draft.whole.services.map(({ name }) => name.slice(stack.length + 1)));
+  }
+  const plan = { ...draft.whole, services, gone: [] };
   return {
     ...draft,
     files: usedFiles(draft.files, [services[0]!.spec]),

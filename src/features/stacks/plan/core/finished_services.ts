@@ -48,8 +48,8 @@ export function repeatReason(
   { Selection, Folder }: DeployRequest,
   { name, spec, current }: ServicePlan,
 ): string | undefined {
-  // `fleet up` and Compose's commands send a `Selection`. Its `Start` is true if they also start
-  // stopped services, false if they only create services, and otherwise absent.
+  // `fleet up` and Compose's commands send a `Selection`. Its `Start` is true for
+  // `fleet compose up`, false if the command only creates services, and otherwise absent.
   if (!Selection || Selection.Start === false) return undefined;
   if (Selection.Start) return "it has finished";
   if (Selection.Services.some((key) => stackService(stack, key) === name)) return "it is named";

@@ -15,6 +15,7 @@ import {
   isOptional,
   OPTIONAL_LABEL,
 } from "@/src/model/services/dependencies.ts";
+import { hasSchedule } from "@/src/model/services/schedule_labels.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { stackService } from "@/src/model/stacks/compose_labels.ts";
 import { isStopped, resumedSpec, withStop } from "@/src/model/services/stopped.ts";
@@ -94,16 +95,14 @@ function withChoice(service: ServicePlan, choice: Choice): ServicePlan {
   return { ...changed, asItRuns: chosenSpec(service, service.asItRuns, choice) };
 }
 
-/**
- * `Start` is true if stopped services start, and false if new services are created as stopped. If
- * it is absent, new services start, and stopped ones stay stopped.
- */
+/** Stopped services start, unless the command only creates services. */
 function chosenSpec(service: ServicePlan, spec: ServiceSpec, choice: Choice): ServiceSpec {
   const { Start, NoDeps } = choice.selection;
-  const isCreatedStopped = Start === false && !service.current && spec.Mode?.Replicated;
+  const canRest = spec.Mode?.Replicated || hasSchedule(spec);
+  const isCreatedStopped = Start === false && !service.current && canRest;
   if (isCreatedStopped) return withStop(forcedAndScaled(service, spec, choice));
   // `resumedSpec` gives a stopped service its replicas back, and is undefined for any other.
-  const started = Start ? resumedSpec(spec) || spec : spec;
+  const started = Start === false ? spec : resumedSpec(spec) ?? spec;
   const scaled = forcedAndScaled(service, started, choice);
   const runs = (name: string): boolean =>
     choice.observed.services.some(({ Spec }) => Spec.Name === name && !isStopped(Spec));
