@@ -192,6 +192,8 @@ export interface CliEnvironment extends FileEnvironment, BuildEnvironment {
    * With `hangUp`, the loss of the terminal counts too.
    */
   onInterrupt(handler: () => void, options?: { readonly hangUp?: boolean }): () => void;
+  /** Whether a handler of {@link onInterrupt} has been called. */
+  wasInterrupted(): boolean;
   /**
    * For commands that only pass on a stream: ends this process with code 0 when a reader of its
    * output, such as `head`, has left. Other commands finish their work without that output.

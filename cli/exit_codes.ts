@@ -3,8 +3,7 @@ import { ApiError } from "@/src/client/client.ts";
 
 /**
  * fleet's own exit codes; `fleet --help` lists them. Verbs that run a command, such as `exec`,
- * return the command's exit code. If a verb does not handle Ctrl-C, the signal ends the process,
- * and the shell reports 130.
+ * return the command's exit code.
  */
 export const EXIT = {
   ok: 0,
@@ -22,7 +21,7 @@ export const EXIT_CODES_HELP = `Exit codes:
   1  the agent refused, could not be reached, or something else failed
   2  wrong usage; nothing was sent
   3  accepted, but not reached: for example, an update was paused, or a drain took too long
-A command that you interrupt (Ctrl-C) can end with 130.`;
+A command that you interrupt (Ctrl-C) ends with 130.`;
 
 /** The cluster accepted a change but did not reach the desired state: exit code 3. */
 export class NotConvergedError extends Error {

@@ -17,10 +17,6 @@ export async function runCli(argv: readonly string[], env: CliEnvironment): Prom
     env.stdout.write(await complete(argv.slice(1), env).catch(() => ""));
     return 0;
   }
-  const { runProgram, reportFailure } = await import("./program.ts");
-  try {
-    return await runProgram(argv, env);
-  } catch (error) {
-    return reportFailure(error, env);
-  }
+  const { runProgram } = await import("./program.ts");
+  return await runProgram(argv, env);
 }

@@ -26,8 +26,16 @@ function once(act: () => void): () => void {
   };
 }
 
-/** Parses `argv` (without the executable), runs the chosen verb, and resolves to the exit code. */
+/**
+ * Parses `argv` (without the executable), runs the chosen verb, and resolves to the exit code.
+ * After Ctrl-C, that is 130, whatever the verb has made of it.
+ */
 export async function runProgram(argv: readonly string[], env: CliEnvironment): Promise<number> {
+  const code = await runVerb(argv, env).catch((error) => reportFailure(error, env));
+  return env.wasInterrupted() ? EXIT.interrupted : code;
+}
+
+async function runVerb(argv: readonly string[], env: CliEnvironment): Promise<number> {
   let exitCode: number = EXIT.ok;
   const program = new FleetCommand("fleet");
   program
@@ -72,7 +80,6 @@ export async function runProgram(argv: readonly string[], env: CliEnvironment): 
       exitCode = await verb.run(context, command.args, command.opts() as never) ?? EXIT.ok;
     } catch (error) {
       if (!(error instanceof InterruptedError)) throw error;
-      exitCode = EXIT.interrupted;
     } finally {
       client.close();
       tunnel?.close();
@@ -107,7 +114,7 @@ async function tunnelTo(host: string | undefined, env: CliEnvironment) {
 }
 
 /** Prints an error's message on standard error and returns its exit code. */
-export function reportFailure(error: unknown, env: CliEnvironment): number {
+function reportFailure(error: unknown, env: CliEnvironment): number {
   // Commander has already written its own message.
   if (error instanceof CommanderError) {
     return error.exitCode === 0 ? EXIT.ok : EXIT.usage;

@@ -10,8 +10,8 @@ import { findProject, type Project } from "./project.ts";
 import { haveEnded, type Look, look, watch } from "./watch.ts";
 import { canBeStopped } from "@/src/model/services/stopped.ts";
 
-/** The exit codes of a program after SIGINT and after SIGTERM. */
-const [INTERRUPTED, STOPPED] = [130, 143];
+/** The exit code of a program after SIGTERM. */
+const STOPPED = 143;
 
 interface Options {
   readonly abortOnContainerExit?: boolean;
@@ -57,7 +57,7 @@ export class Attachment {
     const hooks = new HookLines(Date.parse(since), !this.#options.noLogPrefix);
     this.#begun = { project, hooks, exits: new Exits(Date.parse(since)) };
     this.#stopListening = env.onInterrupt(() =>
-      this.interrupted.aborted ? env.exit(INTERRUPTED) : this.#interrupt.abort()
+      this.interrupted.aborted ? env.exit(EXIT.interrupted) : this.#interrupt.abort()
     );
     this.#printer = new LogPrinter(this.#context, {
       ...{ ...this.#options, keepsStreams: true },
@@ -151,7 +151,7 @@ export class Attachment {
       if (cause) stopped.push(...endsOf(before, (await look(context, watched)).containers));
     }
     await this.close();
-    if (!last) return INTERRUPTED;
+    if (!last) return EXIT.interrupted;
     say([...last, ...stopped]);
     const chosen = found.chosen ?? stopped.find(({ container }) => container.key === exitCodeFrom);
     const result = exitCodeFrom === undefined ? cause : chosen;

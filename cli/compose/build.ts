@@ -2,11 +2,11 @@ import { filterValues, mapValues } from "@/src/base/records.ts";
 import { withContexts } from "@/src/core/stack/build/build_order.ts";
 import { buildImages } from "@/src/features/stacks/build/client/build.ts";
 import { withSources } from "@/src/features/stacks/read/client/build_sources.ts";
+import { EXIT } from "../exit_codes.ts";
 import { defineVerb } from "../verb.ts";
 import { isQuiet, readProject, withDependencies } from "./project.ts";
 import { pushImages } from "./push_images.ts";
 
-const INTERRUPTED = 130;
 const IN_FILE = "is no flag here: set it under build: in the compose file";
 
 export const verb = defineVerb({
@@ -56,7 +56,7 @@ export const verb = defineVerb({
     const file = await withSources(context, { ...whole, services }, true);
     const options = { lookup, flags: { ...flags, quiet: isQuiet(context, flags) } };
     // Docker's client gets the same signal, and cancels the build.
-    const stopListening = context.env.onInterrupt(() => context.env.exit(INTERRUPTED));
+    const stopListening = context.env.onInterrupt(() => context.env.exit(EXIT.interrupted));
     await buildImages(context, name, file, { ...options, givesNames: true }).finally(stopListening);
     if (flags.push) return await pushImages(context, file, chosen, flags);
   },

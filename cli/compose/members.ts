@@ -2,8 +2,7 @@
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { memberNames } from "@/src/model/services/sharing.ts";
 import type { Deployment } from "@/src/features/stacks/records/model/stack.ts";
-import { EXIT } from "../exit_codes.ts";
-import { goesOn, ignoreInterrupt, leavable } from "../jobs/follow.ts";
+import { goesOn, leavable } from "../jobs/follow.ts";
 import { followDeployment } from "../stack/follow.ts";
 import type { VerbContext } from "../verb.ts";
 import { linesOf, verdictsOn } from "../jobs/readiness.ts";
@@ -37,4 +36,4 @@ export const followWithMembers = async (
       if (!code) await untilMembersFollow(context, deployment, signal);
       return code;
     },
-  ).catch(ignoreInterrupt) ?? EXIT.ok;
+  );

@@ -40,11 +40,10 @@ import { followRun, sizeOf } from "./run_streams.ts";
 import { wantsTerminal } from "./terminal.ts";
 import type { BuildFlags } from "@/src/features/stacks/build/client/build_context.ts";
 import { startServices } from "./lifecycle.ts";
-import { EXIT } from "../exit_codes.ts";
+import { EXIT, InterruptedError } from "../exit_codes.ts";
 
 type Flags = FlagsOf<typeof define>;
 
-const INTERRUPTED = 130;
 /** A service's name has 63 characters, and these are for the stack and the service. */
 const MAX_NAME_START = 52;
 
@@ -128,15 +127,15 @@ export const verb = defineVerb({
     const onPlaced = await folderWarner(context, created, targets);
     let isInterrupted = false;
     const stopListening = env.onInterrupt(() => {
-      if (isInterrupted) env.exit(INTERRUPTED);
+      if (isInterrupted) env.exit(EXIT.interrupted);
       isInterrupted = true;
-      client.remove(`/services/${created.ID}`).catch(() => env.exit(INTERRUPTED));
+      client.remove(`/services/${created.ID}`).catch(() => env.exit(EXIT.interrupted));
     });
     const detachKeys = tty && textOf(await readDockerConfig(env), "detachKeys");
     const query = detachKeys ? `?${new URLSearchParams({ detachKeys })}` : "";
     const end = await client.upgradeConnection(`${stackPath(stack)}/runs/${created.ID}${query}`, {})
       .then((upgraded) => followRun(context, upgraded, streams, onPlaced)).finally(stopListening);
-    if (isInterrupted) return INTERRUPTED;
+    if (isInterrupted) return EXIT.interrupted;
     if (!end) {
       throw new FleetError(
         "unavailable",
@@ -257,25 +256,22 @@ async function startDependencies(
   const mayFail = [key, ...needed].some((one) =>
     Object.values(file.services[one]?.depends_on ?? {}).some(({ required }) => required === false)
   );
-  // After Ctrl-C, these would only stop waiting, and succeed.
-  const stopListening = context.env.onInterrupt(() => context.env.exit(INTERRUPTED));
-  try {
-    await startServices({ ...context, warn: context.print }, { name: desired.name, services })
-      .catch((error) => mayFail ? context.warn(messageOf(error)) : Promise.reject(error));
-    if (keys.length === 0) return;
-    const code = await up(context, keys, {
-      ...{ ...projectFlags(context), detach: true, noDeps: true, quiet, withRegistryAuth },
-      ...{ noRecreate: true, removeOrphans: false },
-      profile: [...projectFlags(context).profile ?? [], ...file.services[key]?.profiles ?? []],
-      builds: buildsOf(input, keys, build),
-      ...(pull && { pull }),
-      ...(acceptData && { acceptData }),
-      ...(startEmpty && { startEmpty }),
+  await startServices({ ...context, warn: context.print }, { name: desired.name, services })
+    .catch((error) => {
+      if (!mayFail || error instanceof InterruptedError) throw error;
+      context.warn(messageOf(error));
     });
-    if (code && !mayFail) return EXIT.failed;
-  } finally {
-    stopListening();
-  }
+  if (keys.length === 0) return;
+  const code = await up(context, keys, {
+    ...{ ...projectFlags(context), detach: true, noDeps: true, quiet, withRegistryAuth },
+    ...{ noRecreate: true, removeOrphans: false },
+    profile: [...projectFlags(context).profile ?? [], ...file.services[key]?.profiles ?? []],
+    builds: buildsOf(input, keys, build),
+    ...(pull && { pull }),
+    ...(acceptData && { acceptData }),
+    ...(startEmpty && { startEmpty }),
+  });
+  if (code && !mayFail) return EXIT.failed;
 }
 
 /** As Compose does, builds only the images that these services run, and only if they are missing. */

@@ -97,7 +97,7 @@ Deno.test("Ctrl-C ends the wait for a restart, and says that it goes on", async 
     return { ID: "o", Version: { Index: 1 }, Result: "running", Services: [], Warnings: [] };
   });
   const env = new FakeEnvironment({ variables: { FLEET_HOST: agent.host } });
-  strictEqual(await runCli(["restart", "--all", "web*"], env), 0);
+  strictEqual(await runCli(["restart", "--all", "web*"], env), 130);
   strictEqual(env.err.text, "The restart continues in the background.\n");
 });
 

@@ -14,7 +14,6 @@ import { workingSchedule } from "@/src/model/services/schedule.ts";
 import { isSameStack } from "@/src/model/services/sharing_group.ts";
 import { STACK_LABEL } from "@/src/core/stack/naming.ts";
 import { editedFiles, operate } from "../jobs/operate.ts";
-import { ignoreInterrupt } from "../jobs/follow.ts";
 import { restartedSpec } from "@/src/model/services/restart.ts";
 
 export const verb = defineVerb({
@@ -58,7 +57,7 @@ export const verb = defineVerb({
       begun: ({ Name }) => quiet || context.print(`Restarting ${Name}`),
       waits: quiet ? undefined : context.print,
       done: ({ Name }) => context.print(`${Name} restarted`),
-    }).catch(ignoreInterrupt);
+    });
   },
 });
 

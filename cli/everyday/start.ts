@@ -3,7 +3,6 @@ import { isCronjob } from "@/src/model/services/schedule_labels.ts";
 import { defineVerb } from "../verb.ts";
 import { chosenServices } from "./services.ts";
 import { operate } from "../jobs/operate.ts";
-import { ignoreInterrupt } from "../jobs/follow.ts";
 import { replicasOf } from "@/src/model/services/service.ts";
 
 export const verb = defineVerb({
@@ -34,6 +33,6 @@ export const verb = defineVerb({
             ? `${Name} has no replicas: fleet service scale ${Name}=1`
             : `${Name} ${Changed || State === "queued" ? "started" : "was not stopped"}`,
         ),
-    }).catch(ignoreInterrupt);
+    });
   },
 });

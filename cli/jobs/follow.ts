@@ -58,11 +58,6 @@ export function followJob<Result>(context: VerbContext, job: Followed<Result>): 
   return leavable(context, farewell, (signal) => awaitJob(context, job, signal));
 }
 
-/** For `catch`, in the commands whose exit code after Ctrl-C is 0. */
-export function ignoreInterrupt(error: unknown): undefined {
-  if (!(error instanceof InterruptedError)) throw error;
-}
-
 export interface Restores {
   /** Aborts when the person has left. */
   readonly signal: AbortSignal;

@@ -71,7 +71,7 @@ Deno.test("Ctrl-C cancels a stack's restore, also before its start is answered",
       if (isCancelled) return { LastRestore: { ID: "job", Problem: "it was cancelled" } };
       if (count > 50) return { LastRestore: { ID: "job" } };
     });
-    assert.equal(code, 1);
+    assert.equal(code, 130);
     assert.match(said, /Cancelling[^]*it was cancelled/);
   }
 });

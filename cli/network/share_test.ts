@@ -14,7 +14,7 @@ Deno.test("Ctrl-C during the wait does not report the network as shared", async 
   const env: FakeEnvironment = new FakeEnvironment({
     variables: { HOME: "/home/ann", FLEET_HOST: agent.host },
   });
-  assert.notEqual(await runCli(["network", "share", "--yes", "proxy"], env), 0);
+  assert.equal(await runCli(["network", "share", "--yes", "proxy"], env), 130);
   assert.doesNotMatch(env.out.text, /is a network of the cluster/);
   assert.match(env.err.text, /continues in the background.*fleet network share proxy/);
 });

@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { CliCluster } from "@/tests/support/cli_cluster.ts";
+import { runCli } from "../main.ts";
 import { refusal } from "../testing/fake_agent.ts";
+import { FakeEnvironment } from "../testing/fake_environment.ts";
 
 const FILE = `services:
   db: {image: postgres}
@@ -99,4 +101,17 @@ Deno.test("a takeover keeps the container's image, and leaves no running contain
   const { err, writes } = await up("", {}, project("db", "tool"));
   assert.match(err, /tool-1 runs and is not among the services/);
   assert.equal(writes, "[]");
+});
+
+Deno.test("Ctrl-C ends a deployment's wait with 130, and reports no address", async () => {
+  const files = { "compose.yaml": "services: {web: {image: x, ports: ['80:80']}}" };
+  for (const line of ["up", "compose up --wait", "stack deploy -c compose.yaml work"]) {
+    await using cluster = new CliCluster({
+      answer: ({ path }) => void (path.includes("/deployments/") && env.interrupt()),
+    });
+    const env = new FakeEnvironment({ files, variables: { FLEET_HOST: cluster.agent.host } });
+    assert.equal(await runCli(line.split(" "), env), 130, line);
+    assert.match(env.err.text, /continues in the background. To cancel it: .*\n$/, line);
+    assert.doesNotMatch(env.out.text, /converged|:80/, line);
+  }
 });

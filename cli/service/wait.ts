@@ -1,7 +1,7 @@
 import type { ApiNode, ApiService, ApiTask } from "@/src/client/api_types.ts";
 import { interruptible } from "../interruptible.ts";
 import type { ApiClient } from "@/src/client/client.ts";
-import { NotConvergedError } from "../exit_codes.ts";
+import { InterruptedError, NotConvergedError } from "../exit_codes.ts";
 import { filtersText, segment } from "@/src/client/query.ts";
 import { stepProgress } from "../render/progress.ts";
 import { progressDisplay } from "../render/progress_display.ts";
@@ -23,8 +23,8 @@ export interface WaitOptions {
 }
 
 /**
- * Shows a service's progress until the service has converged. Returns false if the user presses
- * Ctrl-C, which stops the wait but not the deployment.
+ * Shows a service's progress until the service has converged.
+ * @throws InterruptedError after Ctrl-C, which stops the wait but not the deployment
  * @throws NotConvergedError when the update was paused or rolled back, or a task needs a person to
  * reach its data
  */
@@ -32,7 +32,7 @@ export async function waitForService(
   context: VerbContext,
   id: string,
   options: WaitOptions,
-): Promise<boolean> {
+): Promise<void> {
   const { client, env } = context;
   let display = options.quiet ? undefined : progressDisplay(env.stdout);
   let state = INITIAL_PROGRESS;
@@ -57,10 +57,9 @@ export async function waitForService(
       context.print("Operation continuing in background.");
       context.print(`Use \`fleet service ps ${id}\` to check progress.`);
     }
-    return false;
+    throw new InterruptedError();
   }
   checkOutcome(outcome, options);
-  return true;
 }
 
 async function look(client: ApiClient, id: string, signal: AbortSignal): Promise<Observation> {

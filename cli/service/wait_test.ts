@@ -81,7 +81,7 @@ Deno.test("Ctrl-C ends the wait, not the service", async () => {
   });
   const env = new FakeEnvironment({ variables: { FLEET_HOST: agent.host } });
   const code = await runCli(CREATE, env);
-  assert.equal(code, 0);
+  assert.equal(code, 130);
   assert.match(
     env.out.text,
     /Operation continuing in background\.\nUse `fleet service ps svc1` to check progress\.\n$/,

@@ -9,7 +9,7 @@ import type { Deployment } from "@/src/features/stacks/records/model/stack.ts";
 import { EXIT } from "../exit_codes.ts";
 import type { VerbContext } from "../verb.ts";
 import { lastLogLines } from "./last_lines.ts";
-import { awaitJob, type Followed, followJob, ignoreInterrupt } from "../jobs/follow.ts";
+import { awaitJob, type Followed, followJob } from "../jobs/follow.ts";
 
 /** Number of log lines to show for a failed task. */
 const LOG_LINES = 10;
@@ -27,6 +27,7 @@ export const deploymentJob = (
  * Ctrl-C ends the wait, not the deployment.
  * @param signal set by a caller that handles Ctrl-C itself: the wait throws this signal's reason
  * @returns the exit code
+ * @throws InterruptedError
  */
 export async function followDeployment(
   context: VerbContext,
@@ -52,10 +53,7 @@ export async function followDeployment(
     }
   };
   const job = deploymentJob(context, first, show);
-  const record = signal
-    ? await awaitJob(context, job, signal)
-    : await followJob(context, job).catch(ignoreInterrupt);
-  if (!record) return EXIT.ok;
+  const record = signal ? await awaitJob(context, job, signal) : await followJob(context, job);
   if (hasSucceeded(record, first.Goal)) {
     for (const warning of record.Warnings ?? []) warn(warning);
     for (const line of findingLines(findingsOf(record))) print(printableLine(line));

@@ -18,13 +18,7 @@ import { offer } from "../confirm.ts";
 import { EXIT } from "../exit_codes.ts";
 import type { VerbContext } from "../verb.ts";
 import { followDeployment } from "./follow.ts";
-import {
-  type Followed,
-  followJob,
-  followRestores,
-  ignoreInterrupt,
-  onChange,
-} from "../jobs/follow.ts";
+import { type Followed, followJob, followRestores, onChange } from "../jobs/follow.ts";
 import { type JobName, jobTitle } from "@/src/model/job.ts";
 
 export const SAFE = [
@@ -88,8 +82,8 @@ export async function showUpdate(
     return EXIT.ok;
   }
   const job = updateJob(context, { Kind: "update", Stack }, id, flags);
-  const result = await followJob(context, job).catch(ignoreInterrupt);
-  return result ? await showResult(context, Stack, result, flags) : EXIT.ok;
+  const result = await followJob(context, job);
+  return await showResult(context, Stack, result, flags);
 }
 
 /** Brings a checkpoint back. `start` returns the job's id. Returns the exit code. */
@@ -103,8 +97,8 @@ export async function showRollback(
   const result = await followRestores(context, async ({ add }) => {
     const job = updateJob(context, { Kind: "rollback", Stack }, await start(), flags);
     return await add(job, `${stackPath(Stack)}/cancel`)();
-  }).catch(ignoreInterrupt);
-  return result ? await showResult(context, Stack, result, flags) : EXIT.ok;
+  });
+  return await showResult(context, Stack, result, flags);
 }
 
 async function showResult(

@@ -81,7 +81,7 @@ export async function deployKept(
     `${path}/plan`,
     { body },
   );
-  if (plan.Missing.length > 0) throw new FleetError("invalid", plan.Missing.join("\n"));
+  if (plan.Missing.length > 0) throw new FleetError("conflict", plan.Missing.join("\n"));
   const unguarded = !plan.IsSafe && flags.safe === undefined && plan.NewImages;
   if (unguarded && mayAsk(env, flags)) {
     const safe = await offerSafe(context, unguarded);

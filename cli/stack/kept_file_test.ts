@@ -71,3 +71,18 @@ Deno.test("the history calls a rollback a rollback, and JSON keeps the plain aut
   assert.match(await history("--log "), /^Version 4, .* by test, as a rollback: /);
   assert.equal(JSON.parse((await history("--format json ")).split("\n")[0]!).Author, "test");
 });
+
+Deno.test("a busy app ends every deployment with 1, because the command line is right", async () => {
+  await using cluster = await withVersions();
+  cluster.api.write((tx) =>
+    tx.update("service", { ...cluster.service("shop_web")!, Hold: "stopped" })
+  );
+  for (const line of ["rollback shop", "edit shop", "deploy -c - shop"]) {
+    const { code, err } = await cluster.fleet(`stack ${line}`, {
+      stdin: file(4),
+      edit: () => file(4),
+    });
+    assert.equal(code, 1, `${line}: ${err}`);
+    assert.match(err, /wait for that/);
+  }
+});

@@ -23,7 +23,7 @@ import type { ApiService } from "@/src/client/api_types.ts";
 import { ConnectError } from "@/src/client/client.ts";
 import { STACK_LABEL } from "@/src/core/stack/naming.ts";
 import { folderApp } from "../everyday/folder_app.ts";
-import { EXIT, InterruptedError } from "../exit_codes.ts";
+import { EXIT } from "../exit_codes.ts";
 import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
 import { naturalCompare } from "../render/natural_sort.ts";
 import { warnOfFailure } from "../several.ts";
@@ -107,7 +107,7 @@ async function updateEach(
     if (!flags.quiet) context.print(`== ${stack}`);
     // The next update starts only after this one, so only the last can go to the background.
     const detach = flags.detach === true && stack === distinct.at(-1);
-    const code = await update(context, stack, { ...flags, detach }, showOrLeave).catch((error) => {
+    const code = await update(context, stack, { ...flags, detach }).catch((error) => {
       if (error instanceof ConnectError) throw error;
       warnOfFailure(context, error);
       // The person has answered "no" for this stack.
@@ -121,21 +121,11 @@ async function updateEach(
   return worst;
 }
 
-/** Like `showUpdate`, but Ctrl-C throws InterruptedError, so that no further update starts. */
-const showOrLeave: typeof showUpdate = async (context, stack, id, flags) => {
-  const left = new AbortController();
-  const unlisten = context.env.onInterrupt(() => left.abort(new InterruptedError()));
-  const code = await showUpdate(context, stack, id, flags).finally(unlisten);
-  left.signal.throwIfAborted();
-  return code;
-};
-
 /** Saves the settings among the flags. Without any, it updates the stack or shows its status. */
 async function update(
   context: VerbContext,
   stack: string,
   flags: Flags,
-  show = showUpdate,
 ): Promise<number | void> {
   const { client, print, warn } = context;
   const { alwaysSafe, exclude = [], include = [], minAge, schedule, timeZone } = flags;
@@ -174,7 +164,7 @@ async function update(
   const { ID } = await client.post<UpdateAnswer>(path, { body });
   return ID === undefined
     ? say(`${stack} was updated meanwhile.`)
-    : await show(context, stack, ID, flags);
+    : await showUpdate(context, stack, ID, flags);
 }
 
 /** @throws FleetError unavailable if a registry has not answered */

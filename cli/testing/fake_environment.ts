@@ -161,8 +161,15 @@ export class FakeEnvironment implements CliEnvironment {
     return () => void this.#interruptHandlers.delete(handler);
   }
 
+  #wasInterrupted = false;
+
+  wasInterrupted(): boolean {
+    return this.#wasInterrupted;
+  }
+
   /** Simulates Ctrl-C. */
   interrupt(): void {
+    this.#wasInterrupted = true;
     for (const handler of [...this.#interruptHandlers]) handler();
   }
 

@@ -151,7 +151,7 @@ async function upgradeAll(context: VerbContext, flags: Flags, query: UpgradeArgs
     const again = "To continue, run this again on any manager.";
     const ignore = env.onInterrupt(() => {
       warn(`\nInterrupted: ${name} finishes its upgrade.${untouched} ${again}`);
-      env.exit(EXIT.failed);
+      env.exit(EXIT.interrupted);
     });
     try {
       await quorumWithout(context, node, timeoutMs);

@@ -162,6 +162,6 @@ Deno.test("Ctrl-C cancels a restore, so that it replaces no data later", async (
     return { Job: { ID: "job-restore", Phase: "run" } };
   });
   const env = new FakeEnvironment({ variables: { HOME: "/home/ann", FLEET_HOST: agent.host } });
-  assert.equal(await runCli(["volume", "restore", "--yes", "db_data"], env), 1);
+  assert.equal(await runCli(["volume", "restore", "--yes", "db_data"], env), 130);
   assert.match(env.err.text, /it was cancelled/);
 });

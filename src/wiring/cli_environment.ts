@@ -15,7 +15,7 @@ import { runHelper } from "../adapters/host/run_helper.ts";
 import { FleetError } from "../base/errors.ts";
 import { END_OF_INPUT, typeKey } from "./hidden_line.ts";
 import { installedCommand } from "./installed_command.ts";
-import { onInterrupt, requireLinux } from "./platform.ts";
+import { onInterrupt, requireLinux, wasInterrupted } from "./platform.ts";
 
 /**
  * The real environment of a command line process. The code of the agent and the lab is loaded only
@@ -66,6 +66,7 @@ export function cliEnvironment(build: BuildInfo): CliEnvironment {
     timeZone: () => Temporal.Now.timeZoneId(),
     sleep: (ms, signal) => sleep(realClock, ms, signal),
     onInterrupt,
+    wasInterrupted,
     exit: (code) => Deno.exit(code),
     onResize,
     runHelper,

@@ -20,6 +20,11 @@ export function endingSignals(os: string = Deno.build.os): readonly Deno.Signal[
   return os === "windows" ? ["SIGINT", "SIGBREAK"] : ["SIGINT", "SIGTERM"];
 }
 
+let hasHandledSignal = false;
+
+/** Whether this process has outlived a signal, because of {@link onInterrupt}. */
+export const wasInterrupted = (): boolean => hasHandledSignal;
+
 /** Calls `handler` on each of the {@link endingSignals}, until the returned function is called. */
 export function onInterrupt(
   handler: () => void,
@@ -27,8 +32,12 @@ export function onInterrupt(
 ): () => void {
   const signals = [...endingSignals()];
   if (hangUp && Deno.build.os !== "windows") signals.push("SIGHUP");
-  for (const signal of signals) Deno.addSignalListener(signal, handler);
+  const listener = (): void => {
+    hasHandledSignal = true;
+    handler();
+  };
+  for (const signal of signals) Deno.addSignalListener(signal, listener);
   return () => {
-    for (const signal of signals) Deno.removeSignalListener(signal, handler);
+    for (const signal of signals) Deno.removeSignalListener(signal, listener);
   };
 }
