@@ -3,7 +3,7 @@ import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { memberNames } from "@/src/model/services/sharing.ts";
 import type { Deployment } from "@/src/features/stacks/records/model/stack.ts";
 import { goesOn, leavable } from "../jobs/follow.ts";
-import { followDeployment } from "../stack/follow.ts";
+import { type Extent, followDeployment } from "../stack/follow.ts";
 import type { VerbContext } from "../verb.ts";
 import { linesOf, verdictsOn } from "../jobs/readiness.ts";
 
@@ -26,7 +26,7 @@ export async function untilMembersFollow(
 export const followWithMembers = async (
   context: VerbContext,
   deployment: Deployment,
-  how: { readonly quiet?: boolean | undefined; readonly isPartial: boolean },
+  how: Extent & { readonly quiet?: boolean | undefined },
 ): Promise<number> =>
   await leavable(
     context,

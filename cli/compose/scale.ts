@@ -1,4 +1,4 @@
-import { FleetError, messageOf } from "@/src/base/errors.ts";
+import { FleetError, withCause } from "@/src/base/errors.ts";
 import { parseScale } from "../project/up.ts";
 import { defineVerb } from "../verb.ts";
 import { verb as up } from "./up.ts";
@@ -19,6 +19,6 @@ function parsePair(text: string): [string, number] {
   try {
     return parseScale(text);
   } catch (error) {
-    throw new FleetError("invalid", `${text} is no number of replicas: ${messageOf(error)}`);
+    throw new FleetError("invalid", withCause(`${text} is no number of replicas`, error));
   }
 }

@@ -3,7 +3,7 @@ import { filtersText } from "@/src/client/query.ts";
 import { stackFilter } from "@/src/features/stacks/records/stack_filter.client.ts";
 import type { Deployment } from "@/src/features/stacks/records/model/stack.ts";
 import { EXIT } from "../exit_codes.ts";
-import { followDeployment } from "../stack/follow.ts";
+import { type Extent, followDeployment } from "../stack/follow.ts";
 import type { VerbContext } from "../verb.ts";
 import { isOwner, untilMembersFollow } from "./members.ts";
 import { goesOn, leavable } from "../jobs/follow.ts";
@@ -18,10 +18,10 @@ import type { Verdict } from "@/src/features/stacks/operations/operation.model.t
 export async function untilStarted(
   context: VerbContext,
   deployment: Deployment,
-  flags: Readonly<Partial<Record<"detach" | "noStart" | "wait" | "quiet" | "isPartial", boolean>>>,
+  flags: Extent & Readonly<Partial<Record<"detach" | "noStart" | "wait" | "quiet", boolean>>>,
   interrupted?: AbortSignal,
 ): Promise<number> {
-  const { detach, noStart, wait, quiet, isPartial } = flags;
+  const { detach, noStart, wait, quiet, isPartial, isUnchanged } = flags;
   if (!interrupted) {
     const farewell = () => [goesOn({ Kind: "deployment", Stack: deployment.Stack })];
     return await leavable(
@@ -65,7 +65,8 @@ export async function untilStarted(
     timeoutMs: Infinity,
     signal,
   } as const;
-  const judged = followDeployment(context, deployment, { quiet, isPartial, signal, warn }).then(
+  const options = { quiet, isPartial, isUnchanged, signal, warn };
+  const judged = followDeployment(context, deployment, options).then(
     async (code) => {
       const all = code ? await verdictsOn(context, question, () => true) : [];
       return outcomeOf(all) ?? {

@@ -48,7 +48,7 @@ export async function readContexts(env: CliEnvironment): Promise<Contexts> {
     const { current, contexts } = JSON.parse(new TextDecoder().decode(bytes)) as Contexts;
     return { current: current || DEFAULT_CONTEXT, contexts: contexts ?? {} };
   } catch (error) {
-    throw new FleetError("invalid", `${file} is damaged: ${messageOf(error)}; remove it`);
+    throw new FleetError("invalid", `${file} is damaged (${messageOf(error)}): remove it`);
   }
 }
 

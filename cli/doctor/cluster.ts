@@ -1,17 +1,19 @@
 /** Gets the cluster's list of problems, with fresh probes, from a manager that has a leader. */
-import { kindOf, messageOf } from "@/src/base/errors.ts";
+import { kindOf, messageOf, withCause } from "@/src/base/errors.ts";
 import type { ApiNode } from "@/src/client/api_types.ts";
 import type { ApiClient } from "@/src/client/client.ts";
 import { hostname } from "@/src/client/nodes.ts";
 import { checkMachines } from "@/src/features/checkups/model/check_machines.ts";
 import { withFreshChecks } from "@/src/features/checkups/model/checkup.ts";
 import { uncheckedFirewall } from "@/src/features/checkups/model/kinds.ts";
+import type { ListedStack } from "@/src/features/stacks/overview/listed_stack.model.ts";
+import { lacksHealthCheck } from "@/src/features/stacks/records/model/finding.ts";
 import type { ClusterStatus } from "@/src/features/stacks/status/app_status.model.ts";
 import { survivorsText } from "@/src/features/stacks/status/words.model.ts";
 import type { FirewallFindings } from "@/src/model/ports/guarded_port.ts";
 import type { Check, ProblemList } from "@/src/model/problem.ts";
 import type { VerbContext } from "../verb.ts";
-import { type Finding, findingOf, ok, warning } from "./findings.ts";
+import { type Finding, findingOf, note, ok, warning } from "./findings.ts";
 import { proberOf } from "./prober.ts";
 
 interface Cluster {
@@ -88,6 +90,23 @@ export async function appFindings(client: ApiClient): Promise<Finding[]> {
     const text = survivorsText(await client.get<ClusterStatus>("/fleet/status"));
     return text === undefined ? [] : [ok("cluster", text)];
   } catch (error) {
-    return [warning("cluster", `the apps are not checked: ${messageOf(error)}`, "fleet status")];
+    return [warning("cluster", withCause("the apps are not checked", error), "fleet status")];
   }
+}
+
+/** A note names at most this many services. */
+const MAX_NAMED = 8;
+
+/** One note on all services of which the last deployments know only that they run. */
+export async function healthCheckNotes(client: ApiClient): Promise<Finding[]> {
+  // `appFindings` reports a manager that cannot list the apps.
+  const stacks = await client.get<ListedStack[]>("/fleet/stacks").catch(() => []);
+  const names = stacks.flatMap(({ Findings = [] }) => Findings.filter(lacksHealthCheck))
+    .map(({ Service }) => Service);
+  if (names.length === 0) return [];
+  const more = names.length > MAX_NAMED ? ` and ${names.length - MAX_NAMED} more` : "";
+  const lack = names.length === 1
+    ? "has no health check, so fleet knows only that it runs"
+    : "have no health check, so fleet knows only that they run";
+  return [note("cluster", `${names.slice(0, MAX_NAMED).join(", ")}${more} ${lack}`)];
 }

@@ -1,13 +1,20 @@
 import { parseHostPort } from "@/src/base/addresses.ts";
 import { jsonText } from "@/src/base/printable.ts";
-import { FleetError, messageOf } from "@/src/base/errors.ts";
+import { FleetError, withCause } from "@/src/base/errors.ts";
 import type { ApiInfo, ApiNode, FleetInfo } from "@/src/client/api_types.ts";
 import { ConnectError } from "@/src/client/client.ts";
 import { EXIT } from "../exit_codes.ts";
 import { settledNodes } from "../node/settled.ts";
 import { choice } from "../spec/values.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
-import { appFindings, appVerdicts, clusterFindings, NO_LIST, ownFindings } from "./cluster.ts";
+import {
+  appFindings,
+  appVerdicts,
+  clusterFindings,
+  healthCheckNotes,
+  NO_LIST,
+  ownFindings,
+} from "./cluster.ts";
 import { type Finding, findingOf, findingsText, note, trouble, warning } from "./findings.ts";
 import { frozenNodes, infoUnlessFrozen } from "./frozen.ts";
 import { doctorIngress } from "./ingress.ts";
@@ -69,7 +76,7 @@ async function look(context: VerbContext, local: boolean): Promise<Finding[]> {
   const found: Finding[] = [];
   const answer = await infoUnlessFrozen(client).catch((error: unknown) => {
     if (error instanceof ConnectError) return error;
-    const text = `not checked, because this node does not describe itself: ${messageOf(error)}`;
+    const text = withCause("not checked, because this node does not describe itself", error);
     if (!local) found.push(trouble("cluster", text, "mend that cause, or ask another manager"));
     return {} as ApiInfo;
   });
@@ -103,7 +110,7 @@ async function look(context: VerbContext, local: boolean): Promise<Finding[]> {
     return found;
   }
   const info = await client.get<FleetInfo & ManagerCounts & { Nodes?: number }>("/fleet/info");
-  if (info.OnlyStacks) return await ownFindings(client);
+  if (info.OnlyStacks) return [...await ownFindings(client), ...await healthCheckNotes(client)];
   const members = info.Nodes === 0
     ? trouble(here, WITHOUT_STATE.Sentence, WITHOUT_STATE.WayOut)
     : findingOf(quorumCheck(info));
@@ -124,5 +131,6 @@ async function look(context: VerbContext, local: boolean): Promise<Finding[]> {
     ...found,
     ...await clusterFindings(context, { nodes, selfId: Swarm.NodeID ?? "", dataPort }),
     ...await appFindings(client),
+    ...await healthCheckNotes(client),
   ];
 }

@@ -1,4 +1,4 @@
-import { messageOf } from "@/src/base/errors.ts";
+import { withCause } from "@/src/base/errors.ts";
 import { callMachine } from "@/src/client/call_machine.ts";
 import type { ApiClient } from "@/src/client/client.ts";
 import { MACHINE_CALLS } from "@/src/model/calls/kernel_calls.ts";
@@ -20,7 +20,7 @@ export async function managerContact(
   try {
     failures = (await Promise.all(addresses.map(failureAt))).flat();
   } catch (error) {
-    const text = `its managers are not checked: ${messageOf(error)}`;
+    const text = withCause("its managers are not checked", error);
     return warning(name, text, "run fleet doctor again, as an administrator");
   }
   const fix = "start the manager (systemctl start fleet), and allow TCP to it; " +

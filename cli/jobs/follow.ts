@@ -3,7 +3,7 @@
  * cancel that. A job that would replace data after the person has left is cancelled first.
  */
 import { abortable } from "@/src/base/abortable.ts";
-import { kindOf, messageOf } from "@/src/base/errors.ts";
+import { kindOf, withCause } from "@/src/base/errors.ts";
 import { type JobSource, untilEnded } from "@/src/client/until_ended.ts";
 import { cancelCommand, type JobName, jobTitle } from "@/src/model/job.ts";
 import { InterruptedError } from "../exit_codes.ts";
@@ -86,7 +86,7 @@ export async function followRestores<Result>(
     void client.post(path, { signal }).catch((error: unknown) => {
       if (kindOf(error) === "not-found" || signal.aborted || !open.has(job)) return;
       if (kindOf(error) === "conflict") refused.add(job);
-      warn(`Not cancelled: ${messageOf(error)}`);
+      warn(withCause("Not cancelled", error));
     });
   const stopListening = env.onInterrupt(() => {
     if (isGivenUp) return left.abort(new InterruptedError());

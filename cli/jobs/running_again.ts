@@ -1,5 +1,5 @@
 /** Work on data ends before the tasks with that data start. The leader judges their return. */
-import { messageOf } from "@/src/base/errors.ts";
+import { withCause } from "@/src/base/errors.ts";
 import type { ApiService, ApiTask } from "@/src/client/api_types.ts";
 import { filtersText } from "@/src/client/query.ts";
 import { dataWait } from "@/src/model/data/data_waits.ts";
@@ -87,7 +87,7 @@ export async function untilRunningAgain(
       warn(`No longer waiting: ${done}.`);
       throw error;
     }
-    warn(`warning: ${done}, but it is not known whether its services run: ${messageOf(error)}`);
+    warn(withCause(`warning: ${done}, but it is not known whether its services run`, error));
     return false;
   }
 }

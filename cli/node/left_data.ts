@@ -1,5 +1,5 @@
 /** Tells people about the data that a node would leave behind. */
-import { messageOf } from "@/src/base/errors.ts";
+import { withCause } from "@/src/base/errors.ts";
 import {
   describeDataLeftBehind,
   drainMovesOf,
@@ -40,7 +40,7 @@ export const maybeListedVolumes = (client: ApiClient): Promise<ListedVolume[] | 
 
 /** The warning about a list that failed. */
 export function unlistedLines(error: unknown): string[] {
-  return [`The node's data cannot be listed, and stays on it: ${messageOf(error)}`];
+  return [withCause("The node's data cannot be listed, and stays on it", error)];
 }
 
 /** The lines about a node's data, and the way to keep it. */

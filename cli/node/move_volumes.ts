@@ -2,7 +2,7 @@ import {
   isOfScaledAwayReplicas,
   nextToMove,
 } from "@/src/features/volumes/listing/left_behind.model.ts";
-import { messageOf } from "@/src/base/errors.ts";
+import { withCause } from "@/src/base/errors.ts";
 import { ConnectError } from "@/src/client/client.ts";
 import { dataNames, dataTitle } from "@/src/model/data/task_data.ts";
 import { InterruptedError } from "../exit_codes.ts";
@@ -40,7 +40,7 @@ export async function moveVolumes(context: VerbContext, nodeId: string): Promise
       names.push(volume.Name, ...others);
     } catch (error) {
       if (error instanceof InterruptedError || error instanceof ConnectError) throw error;
-      context.warn(`${dataTitle(volume.Name)} cannot move: ${messageOf(error)}`);
+      context.warn(withCause(`${dataTitle(volume.Name)} cannot move`, error));
       if (!isOfScaledAwayReplicas(volume)) hasAllLeft = false;
       // The other data of the same tasks was a part of that move.
       const companions = rows.filter(({ Slots }) =>

@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
 import { CliCluster } from "@/tests/support/cli_cluster.ts";
+import { connect } from "@/src/client/client.ts";
+import { healthCheckNotes } from "../doctor/cluster.ts";
 import { runCli } from "../main.ts";
 import { refusal } from "../testing/fake_agent.ts";
 import { FakeEnvironment } from "../testing/fake_environment.ts";
@@ -114,4 +116,19 @@ Deno.test("Ctrl-C ends a deployment's wait with 130, and reports no address", as
     assert.match(env.err.text, /continues in the background. To cancel it: .*\n$/, line);
     assert.doesNotMatch(env.out.text, /converged|:80/, line);
   }
+});
+
+Deno.test("an unchanged up says one line, and only doctor names missing health checks", async () => {
+  await using cluster = new CliCluster();
+  const files = { "compose.yaml": FILE };
+  const first = await cluster.fleet("up", { files });
+  assert.deepEqual(first.out.match(/.*(converged|check).*/g), ["Stack work converged"]);
+  for (const line of ["up", "up -d", "compose up -d"]) {
+    const { out, err } = await cluster.fleet(line, { files });
+    assert.equal(out + err, "Stack work is unchanged\n", line);
+  }
+  const notes = await healthCheckNotes(connect(cluster.agent.host));
+  assert.deepEqual(notes.map(({ text }) => text), [
+    "work_db, work_web have no health check, so fleet knows only that they run",
+  ]);
 });

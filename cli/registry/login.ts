@@ -1,4 +1,4 @@
-import { FleetError } from "@/src/base/errors.ts";
+import { FleetError, withCause } from "@/src/base/errors.ts";
 import { loginKey } from "@/src/model/images/registry_login.ts";
 import { registryNamed } from "@/src/features/images/model/logins.ts";
 import { ApiError } from "@/src/client/client.ts";
@@ -40,7 +40,7 @@ export const verb = defineVerb({
       if (!(error instanceof ApiError)) throw error;
       throw new FleetError(
         "unauthorized",
-        `the login ${Username} for ${Server} failed, and was not stored: ${error.message}`,
+        withCause(`the login ${Username} for ${Server} failed, and was not stored`, error),
       );
     });
     await client.post("/fleet/registries", { body: { Server, Username, Password: typed } });

@@ -13,7 +13,7 @@ async function logIn(status: number, message: string) {
 Deno.test("a login that fails is named, and is not stored", async () => {
   assert.equal(
     await logIn(401, "unauthorized: incorrect username or password"),
-    "error: the login ann for reg.example failed, and was not stored: " +
+    "error: the login ann for reg.example failed, and was not stored; " +
       "unauthorized: incorrect username or password\n",
   );
 });

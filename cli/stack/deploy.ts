@@ -36,13 +36,13 @@ import { choice } from "../spec/values.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { warningOnce } from "../warning_once.ts";
 import { addComposeFlags } from "./compose_flags.ts";
-import { followDeployment } from "./follow.ts";
+import { type Extent, followDeployment, unchangedLine } from "./follow.ts";
 import { settleFiles } from "./left_behind.ts";
 import { ACCEPT_DATA, START_EMPTY, submitter } from "./lost_data.ts";
 import { thisMachine } from "./machine.ts";
 import { managersStack } from "./stack_details.ts";
 import { SAFE, showUpdate } from "./follow_update.ts";
-import { doneLines } from "./deploy_result.ts";
+import { changesNothing, doneLines } from "./deploy_result.ts";
 import { SHOW_VALUES } from "./show_values.ts";
 import { DeploySender } from "./deploy_sender.ts";
 import { ZONE_LABEL } from "@/src/model/services/schedule.ts";
@@ -52,10 +52,7 @@ export interface DeployFlags extends ComposeFlags, BuildFlags {
   readonly detach?: boolean;
   readonly dryRun?: boolean;
   /** Replaces the wait for the deployment, except in a takeover. Returns the exit code. */
-  readonly follow?: (
-    deployment: Deployment,
-    how: { readonly isPartial: boolean },
-  ) => Promise<number>;
+  readonly follow?: (deployment: Deployment, extent: Extent) => Promise<number>;
   readonly ignoresOrphans?: boolean;
   readonly prune?: boolean;
   readonly resolveImage?: ResolveImage;
@@ -160,7 +157,7 @@ export async function deployFiles(
     const failures = failuresOf(answer);
     for (const failure of failures) context.warn(`error: ${failure}`);
     const isWhole = !selection?.Services?.length;
-    if (!code && !flags.quiet && isWhole) {
+    if (!code && !flags.quiet && isWhole && !changesNothing(answer)) {
       for (const spec of input.desired.services) {
         tellNextJob(context, spec, `under deploy.labels the line ${ZONE_LABEL}:`);
       }
@@ -263,17 +260,20 @@ async function followAnswer(
   }
   for (const line of doneLines(answer)) say(line);
   const deployment = answer.Deployment!;
-  const isPartial = failuresOf(answer).length > 0;
+  const extent = { isPartial: failuresOf(answer).length > 0, isUnchanged: changesNothing(answer) };
   if (takeoverSignal) {
     return await followDeployment(context, deployment, {
+      ...extent,
       quiet,
-      isPartial,
       signal: takeoverSignal,
     });
   }
-  if (flags.detach) return;
-  if (flags.follow) return await flags.follow(deployment, { isPartial });
-  return await followDeployment(context, deployment, { quiet, isPartial });
+  if (flags.detach) {
+    if (extent.isUnchanged) say(unchangedLine(stack));
+    return;
+  }
+  if (flags.follow) return await flags.follow(deployment, extent);
+  return await followDeployment(context, deployment, { ...extent, quiet });
 }
 
 /** A build that fails leaves a record with its output. */

@@ -5,7 +5,11 @@ import type {
   ShownService,
 } from "@/src/features/stacks/request/request.model.ts";
 
-export function doneLines({ Plan, Services }: DeployAnswer): string[] {
+export const changesNothing = ({ Plan }: DeployAnswer): boolean => Plan.Changes.length === 0;
+
+export function doneLines(answer: DeployAnswer): string[] {
+  if (changesNothing(answer)) return [];
+  const { Plan, Services } = answer;
   const removed = Plan.Services.filter(({ Step }) => Step === "remove");
   return [
     ...removed.map(({ Name }) => `Removing service ${Name}`),

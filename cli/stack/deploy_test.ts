@@ -43,7 +43,7 @@ Deno.test("an unchanged service is not sent, and .env is read and reported", asy
   await using cluster = await running();
   const { code, out, err } = await deploy(cluster);
   assert.equal(code, 0, err);
-  assert.equal(out, "Service shop_web is unchanged\n");
+  assert.equal(out, "Stack shop is unchanged\n");
   assert.equal(err, "Variables from /work/.env: V\n");
   assert.deepEqual(cluster.writes, []);
 });
@@ -68,7 +68,7 @@ Deno.test("an existing network with other settings is reported", async () => {
   cluster.writes.length = 0;
   const { code, out, err } = await deployText(cluster, file);
   assert.equal(code, 0);
-  assert.equal(out, "Service shop_web is unchanged\n");
+  assert.equal(out, "Stack shop is unchanged\n");
   assert.match(
     err,
     /network shop_default is not changed \(internal is true, but false in the file; encrypted is set, but not set in the file\): .*network rm shop_default/,
@@ -91,7 +91,7 @@ Deno.test("a registry that does not answer causes no update", async () => {
   });
   isDown = true;
   const { out, err } = await deploy(cluster);
-  assert.equal(out, "Service shop_web is unchanged\n");
+  assert.equal(out, "Stack shop is unchanged\n");
   assert.match(err, /could not be resolved to a digest/);
   assert.deepEqual(cluster.writes, []);
 });
@@ -278,7 +278,7 @@ Deno.test("a deployment waits for the leader's verdict", async () => {
   assert.equal(code, 0, err);
   assert.match(
     out,
-    /shop_web: converged\nNot checked: shop_web has no .*\nStack shop converged\n$/,
+    /Creating service shop_web\nStack shop converged\n$/,
   );
 });
 

@@ -23,41 +23,49 @@ export const deploymentJob = (
   jobs: () => [{ Kind: first.Step === "stop" ? "removal" : "deployment", Stack: first.Stack }],
 });
 
+/** What the plan says about a deployment, beyond its record. */
+export interface Extent {
+  /** Set if the deployment leaves out services that cannot start, so the stack does not converge. */
+  readonly isPartial?: boolean | undefined;
+  /** Set if the deployment changes nothing, so that one line says enough. */
+  readonly isUnchanged?: boolean | undefined;
+}
+
+interface FollowOptions extends Extent {
+  readonly quiet?: boolean | undefined;
+  /** Set by a caller that handles Ctrl-C itself. The wait throws this signal's reason. */
+  readonly signal?: AbortSignal;
+  /** Gets the verdict. */
+  readonly warn?: VerbContext["warn"];
+}
+
+export const unchangedLine = (stack: string): string => `Stack ${stack} is unchanged`;
+
 /**
  * Ctrl-C ends the wait, not the deployment.
- * @param signal set by a caller that handles Ctrl-C itself: the wait throws this signal's reason
  * @returns the exit code
  * @throws InterruptedError
  */
 export async function followDeployment(
   context: VerbContext,
   first: Deployment,
-  { quiet, isPartial, signal, warn = context.warn }: {
-    readonly quiet?: boolean | undefined;
-    /** Set if the deployment leaves out services that cannot start, so the stack does not converge. */
-    readonly isPartial?: boolean | undefined;
-    readonly signal?: AbortSignal;
-    /** Gets the verdict. */
-    readonly warn?: VerbContext["warn"];
-  },
+  { quiet, signal, warn = context.warn, ...extent }: FollowOptions,
 ): Promise<number> {
   const { Stack: stack } = first;
   const print = quiet ? () => {} : context.print;
   const said = new Map<string, string>();
   const show = ({ Services }: Deployment) => {
     for (const { Name, State, Trouble } of Services) {
-      const text = State === "ready" ? "converged" : State === "waiting" ? Trouble?.Err : undefined;
-      if (text === undefined || said.get(Name) === text) continue;
-      said.set(Name, text);
-      print(`${Name}: ${text}`);
+      if (State !== "waiting" || !Trouble || said.get(Name) === Trouble.Err) continue;
+      said.set(Name, Trouble.Err);
+      print(`${Name}: ${Trouble.Err}`);
     }
   };
   const job = deploymentJob(context, first, show);
   const record = signal ? await awaitJob(context, job, signal) : await followJob(context, job);
   if (hasSucceeded(record, first.Goal)) {
     for (const warning of record.Warnings ?? []) warn(warning);
-    for (const line of findingLines(findingsOf(record))) print(printableLine(line));
-    if (!isPartial) print(`Stack ${stack} converged`);
+    for (const line of successLines(record, extent)) print(line);
     return EXIT.ok;
   }
   if (record.Result !== "failed") {
@@ -75,6 +83,14 @@ export async function followDeployment(
   }
   warn(`Stack ${stack} did not converge: ${bad.map(({ Name }) => Name).join(", ")}`);
   return EXIT.notConverged;
+}
+
+/** `fleet doctor` names the services that were not checked. */
+function successLines(record: Deployment, { isPartial, isUnchanged }: Extent): string[] {
+  if (isUnchanged) return isPartial ? [] : [unchangedLine(record.Stack)];
+  const checked = findingsOf(record).filter(({ Result }) => Result !== "not-checked");
+  const lines = findingLines(checked).map((line) => printableLine(line));
+  return isPartial ? lines : [...lines, `Stack ${record.Stack} converged`];
 }
 
 /** Empty if the task's node is unreachable or too slow. */

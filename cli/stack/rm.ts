@@ -6,7 +6,7 @@ import type {
   ApiTask,
 } from "@/src/client/api_types.ts";
 import { parseDuration } from "@/src/base/duration.ts";
-import { FleetError } from "@/src/base/errors.ts";
+import { FleetError, withCause } from "@/src/base/errors.ts";
 import { isKeptConfig } from "@/src/model/stacks/stack_version.ts";
 import { ApiError, ConnectError } from "@/src/client/client.ts";
 import { confirm } from "../confirm.ts";
@@ -162,7 +162,7 @@ async function maybeTakeDown(
   if (dependencyGroups(all.filter(({ Spec }) => followsCompose(Spec.Labels))).length < 2) return;
   await removeServices(context, stack, {}, followFor(context, timeoutMs)).catch((error) => {
     if (!(error instanceof InterruptedError)) {
-      return warn(`Not stopped in order: ${errorLine(error)}`);
+      return warn(withCause("Not stopped in order", error));
     }
     warn(`The secrets, configs and history of ${stack} stay: repeat the command.`);
     throw error;

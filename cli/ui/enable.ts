@@ -1,3 +1,4 @@
+import { withCause } from "@/src/base/errors.ts";
 import { DASHBOARD_PORT, type DashboardStatus } from "@/src/model/cluster/dashboard.ts";
 import { ApiError } from "@/src/client/client.ts";
 import { NotConvergedError } from "../exit_codes.ts";
@@ -45,7 +46,7 @@ export const verb = defineVerb({
       }
       await printLink(context, { quiet }).catch((error) => {
         if (!(error instanceof ApiError)) throw error;
-        warn(`No link was made: ${error.message}`);
+        warn(withCause("No link was made", error));
       });
     }
     if (failed.length > 0) {

@@ -1,5 +1,5 @@
 import { NS_PER_MS } from "@/src/base/duration.ts";
-import { FleetError, messageOf } from "@/src/base/errors.ts";
+import { FleetError, messageOf, withCause } from "@/src/base/errors.ts";
 import { absolutePath } from "@/src/core/stack/paths.ts";
 import type { ApiInfo, ApiNode } from "@/src/client/api_types.ts";
 import { ApiError, ConnectError } from "@/src/client/client.ts";
@@ -117,7 +117,7 @@ async function upgradeAll(context: VerbContext, flags: Flags, query: UpgradeArgs
     if (!about) away.push(hostname(node));
     else if (about.Version !== target || about.Trial) todo.push(node);
     if (error instanceof ApiError && error.status === 501) tooOld.push(hostname(node));
-    const silence = error ? `does not answer: ${error.message}` : node.Status.State;
+    const silence = error ? withCause("does not answer", error) : node.Status.State;
     const state = about ? versionText(about, target) : silence;
     print(`${hostname(node).padEnd(width)}  ${role.padEnd(7)}  ${state}`);
   }

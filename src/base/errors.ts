@@ -103,6 +103,15 @@ export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
 
+/**
+ * Says what has failed, and why. A cause with a colon of its own, as before its way out, follows as
+ * a second clause, so that no chain of colons arises.
+ */
+export function withCause(failure: string, cause: unknown): string {
+  const reason = messageOf(cause);
+  return `${failure}${reason.includes(": ") ? ";" : ":"} ${reason}`;
+}
+
 /** Refuses a user's input. @throws FleetError invalid */
 export function bad(message: string): never {
   throw new FleetError("invalid", message);

@@ -123,7 +123,7 @@ export const FAULT_KINDS = {
     afterMs: 2 * MINUTE_MS,
     forMs: 3 * MINUTE_MS,
     sentence: "it cannot store the spare copy of an image on a node",
-    wayOut: "check the free space of that node: fleet doctor",
+    wayOut: "check the free space of that node: fleet stats",
   },
   "image-copy-unused": {
     ...EVENT,
@@ -143,19 +143,19 @@ export const FAULT_KINDS = {
   "manager-behind": {
     ...RETRIED,
     sentence: "as the leader, it cannot send the cluster's state to a manager that is behind",
-    wayOut: "keep the other managers running, and check the path to that one: fleet doctor",
+    wayOut: "keep the other managers running, and check the path to that one on TCP 2377",
   },
   "disk-low": {
     ...LASTING,
     title: "A disk is filling up",
     sentence: "a disk is filling up",
-    wayOut: "free space there, or enlarge the disk; to see what fills it: fleet doctor",
+    wayOut: "free space there, or enlarge the disk; to see what fills it: fleet stats",
   },
   "disk-full": {
     ...LASTING,
     title: "A disk is nearly full",
     sentence: "a disk is nearly full",
-    wayOut: "free space there now, before databases fail; to see what fills it: fleet doctor",
+    wayOut: "free space there now, before databases fail; to see what fills it: fleet stats",
   },
   "mount-silent": {
     ...LASTING,
@@ -345,7 +345,7 @@ export const FAULT_KINDS = {
   "address-untold": {
     ...RETRIED,
     sentence: "other nodes may not know its address",
-    wayOut: "check that it reaches the other managers: fleet doctor",
+    wayOut: "check that it reaches the other managers on TCP 2377",
   },
   "ports-full": {
     ...EVENT,

@@ -66,7 +66,7 @@ Deno.test("a pinned tag is updated safely from its card, and fleet up takes it i
       { cwd: shop.folder, env: lab.host("h1").env(), timeoutMs: 180_000 },
     );
     assert.equal(onTerminal.code, 0, onTerminal.stdout);
-    assert.match(onTerminal.stdout, /Write this into compose.yaml\?[^]*shop_app is unchanged/);
+    assert.match(onTerminal.stdout, /Write this into compose.yaml\?[^]* shop(_app)? is unchanged/);
     assert.equal(await Deno.readTextFile(file), written.replace("app:1.0", "app:1.1"));
     const { uid, mode } = await Deno.stat(file);
     assert.deepEqual([uid, mode! & 0o777], [1000, 0o640]);

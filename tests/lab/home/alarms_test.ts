@@ -57,7 +57,7 @@ Deno.test("only an undone update and a lost machine raise an alarm", async (t) =
       await publish("one");
       assert.match(
         await host.sh("fleet up", { cwd }),
-        /Works: shop_migrate has completed; shop_worker is healthy\nNot checked: shop_web /,
+        /Works: shop_migrate has completed; shop_worker is healthy\nStack shop converged/,
       );
       await untilServes("one");
       assert.deepEqual(phone.alarms, []);

@@ -36,7 +36,7 @@ Deno.test("a project comes back, and its data is read and written in the right p
       await until("the app has all its files", isWhole, 120_000, 1000);
       assert.equal(await sh("stat -c %a .env key"), "640\n644\n");
       assert.equal(await sh("cat .env"), "WORD=first # mine\n");
-      assert.match(await sh("fleet up"), /Service notes_app is unchanged/);
+      assert.match(await sh("fleet up"), / notes(_app)? is unchanged/);
       await sh("fleet restart app");
       assert(await isWhole());
     };

@@ -69,7 +69,7 @@ Deno.test("of two managers, the survivor takes an app and its project over", (t)
     await t.step("up in the checkout changes nothing, and deploys edits", async () => {
       const before = await containers(h2);
       const said = await say(h2, `cd ${HOME}/copy; fleet up`);
-      assert.match(said, /shop_db is unchanged.*shop_web is unchanged/s);
+      assert.match(said, /Stack shop is unchanged|shop_db is unchanged.*shop_web is unchanged/s);
       assert.equal(await containers(h2), before);
       await say(h2, `cd ${HOME}/copy; echo second >html/index; fleet up`);
       assert.equal(await exec(h2, "shop_web cat /html/index"), "second\n");
@@ -189,7 +189,7 @@ Deno.test("a checkout beside the living project keeps its containers and its bui
     );
     const before = await containers(h1);
     const said = await say(h1, `cd ${HOME}; fleet stack checkout shop copy; cd copy; fleet up`);
-    assert.match(said, /lacks the build sources of shop_web.*shop_web is unchanged/s);
+    assert.match(said, /lacks the build sources of shop_web.* shop(_web)? is unchanged/s);
     assert.equal(await containers(h1), before);
     await say(h1, `cd ${HOME}/copy; sed -i s/one/two/ .env; fleet up`);
     assert.equal(

@@ -60,7 +60,7 @@ Deno.test("apps come back whole", (t) =>
       const [aside] = /\S+\/moved\/data@\S+/.exec(await shop.run("fleet volume ls"))!;
       await shop.run(`fleet volume restore --yes ${aside}`);
       assert.equal(await read(), "2 2 2 ");
-      assert.match(await shop.run("fleet up"), /shop_app is unchanged/);
+      assert.match(await shop.run("fleet up"), / shop(_app)? is unchanged/);
       await shop.run(`mv data/f data/g; fleet stack backup shop
         fleet stack restore --yes --path ./data/f shop; test "$(cat data/f)" = 1
         ${write("1")}; fleet stack backup shop; ${write("2")}`);

@@ -98,7 +98,7 @@ Deno.test("images are built, deployed and removed without a registry", async (t)
       const said = await deploy("hello");
       assert.match(
         said,
-        /layers sent: 0, in the cluster already: 3\)\nImage shop-web Built\nService shop_web is unchanged/,
+        /layers sent: 0, in the cluster already: 3\)\nImage shop-web Built\nStack shop is unchanged/,
       );
       assert.deepEqual(await lab.containers("shop_web"), before);
     });

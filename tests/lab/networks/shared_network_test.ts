@@ -118,7 +118,7 @@ Deno.test("a recovery brings the network back with its subnet, local or shared",
       await h1.sh(`docker volume rm news_data; fleet restore --yes ${access}`);
       await reaches(h1, "news-web-1", "news_web", "old");
       assert.match(await h1.sh("docker exec news-web-1 ip addr"), /inet 172\.28\./);
-      assert.match(await h1.sh("fleet up", { cwd: NEWS }), /news_web is unchanged/);
+      assert.match(await h1.sh("fleet up", { cwd: NEWS }), / news(_web)? is unchanged/);
     }
   });
 });

@@ -76,7 +76,7 @@ Deno.test("stacks are deployed, changed, rolled back and removed", async (t) => 
             stdout,
             /^Creating network shop_back\nCreating secret shop_pw\nCreating config shop_site\n/,
           );
-          assert.match(stdout, /shop_web: converged[^]*Stack shop converged\n$/);
+          assert.match(stdout, /Creating service shop_web[^]*Stack shop converged\n$/);
           assert.equal((await lab.running("shop_web")).length, 2);
           assert.match(await lab.docker("h1", "stack", "ls"), /^shop\s+2\b/m);
           assert.equal(

@@ -249,7 +249,7 @@ Deno.test("fleet up takes a project over from Docker Compose and keeps its data"
       await h1.docker(["commit", "-c", "VOLUME /d/image", "-c", "ENV V=2", "base", "keeper:1"]);
       await fleet("up", "-p", "fresh", "db");
       assert.equal(await fleet("exec", "fresh_db", "sh", "-c", "echo $V"), "2\n");
-      assert.match(await fleet("up", "-p", "fresh", "db"), /fresh_db is unchanged/);
+      assert.match(await fleet("up", "-p", "fresh", "db"), / fresh(_db)? is unchanged/);
     });
 
     await t.step("a rollback after down has the old variables and today's data", async () => {

@@ -105,7 +105,7 @@ export async function reusesEarlierBuild(lab: FleetLab, folder: string): Promise
     return await shell(host, folder, "fleet stack deploy -d -c far.yaml again");
   };
   await deploy("");
-  assert.match(await deploy(""), /layers sent: 0,.*\n.* Built\nService again_web is unchanged/);
+  assert.match(await deploy(""), /layers sent: 0,.*\n.* Built\nStack again is unchanged/);
   assert.match(
     await deploy("HEALTHCHECK CMD true"),
     /layers sent: 0,.*\n.* Built\nUpdating service/,

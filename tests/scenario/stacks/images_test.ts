@@ -18,7 +18,7 @@ async function running(): Promise<World> {
 
 async function assertUnchanged(world: World, line = "up"): Promise<void> {
   const before = world.services();
-  assert.match(await world.fleet(line), /shop_web is unchanged/);
+  assert.match(await world.fleet(line), /Stack shop is unchanged/);
   assert.deepEqual(world.services(), before);
 }
 

@@ -120,10 +120,10 @@ Deno.test("consent covers the named data only, and only in a deployment that is 
 
 Deno.test("consent replaces a task that still runs on the lost data, and only then", async () => {
   await using world = await shop();
-  assert.match(await world.fleet("up --start-empty shop_rows"), /shop_db is unchanged/);
+  assert.match(await world.fleet("up --start-empty shop_rows"), /Stack shop is unchanged/);
   world.disk.delete("shop_rows");
   assert.match(await world.fleet("up --start-empty shop_rows"), /Updating service shop_db/);
-  assert.match(await world.fleet("up"), /shop_db is unchanged/);
+  assert.match(await world.fleet("up"), /Stack shop is unchanged/);
 });
 
 Deno.test("new, empty data is lost too, and so is replaced data on a node of 0.3.0", async () => {
@@ -134,7 +134,7 @@ Deno.test("new, empty data is lost too, and so is replaced data on a node of 0.3
   world.put("shop_rows");
   assert.match(await world.refused("up"), /other content .* to start with what is there now/);
   await world.fleet("up --start-empty shop_rows");
-  assert.match(await world.fleet("up"), /shop_db is unchanged/);
+  assert.match(await world.fleet("up"), /Stack shop is unchanged/);
 });
 
 Deno.test("a deployer's down --volumes keeps the volume of another project of Compose", async () => {

@@ -64,7 +64,7 @@ Deno.test("after down and an edit, fleet up changes nothing", async () => {
   await world.fleet("up", REMOTE);
   await world.fleet("down");
   await world.deploy(await world.editor());
-  assert.match(await world.fleet("up", REMOTE), /shop_app is unchanged/);
+  assert.match(await world.fleet("up", REMOTE), /Stack shop is unchanged/);
 });
 
 Deno.test("a file that the editor has added to a project can be changed there again", async () => {

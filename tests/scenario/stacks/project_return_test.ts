@@ -156,7 +156,7 @@ Deno.test("the named command deploys a project whose compose file is in a folder
   await using world = await deployed(files, "up --project-directory . -f docker/compose.yaml");
   lose(world);
   const [, line] = (await restore(world)).split("for fleet ");
-  assert.match(await world.fleet(line!), /shop_app is unchanged/);
+  assert.match(await world.fleet(line!), /Stack shop is unchanged/);
 });
 
 Deno.test("the mounts of a merged text keep their meaning", async () => {
@@ -168,7 +168,7 @@ Deno.test("the mounts of a merged text keep their meaning", async () => {
   lose(world);
   world.write({ "data/rows": "restored" });
   await restore(world);
-  assert.match(await world.fleet("up"), /shop_app is unchanged/);
+  assert.match(await world.fleet("up"), /Stack shop is unchanged/);
 });
 
 Deno.test("a merged text does not begin to create a folder that was there at first", async () => {
@@ -180,7 +180,7 @@ Deno.test("a merged text does not begin to create a folder that was there at fir
   });
   lose(world, "shop/compose.yaml");
   await restore(world);
-  assert.match(await world.fleet("up"), /shop_app is unchanged/);
+  assert.match(await world.fleet("up"), /Stack shop is unchanged/);
 });
 
 Deno.test("files come back as they were, and replace none", async () => {
@@ -272,7 +272,7 @@ Deno.test("a partly rebuilt folder takes no files from an app, and a restore com
   lose(world, "shop/conf");
   assert.match(await world.refused("up"), /app would lose its files in \.\/conf/);
   await restore(world);
-  assert.match(await world.fleet("up"), /shop_app is unchanged/);
+  assert.match(await world.fleet("up"), /Stack shop is unchanged/);
   lose(world, "shop/conf/sites");
   assert.match(await world.fleet("up"), /Updating service shop_app/);
 });
@@ -446,7 +446,7 @@ Deno.test("a project that was deployed through a link keeps the folder that $PWD
   lose(world, "shop/compose.yaml");
   await restore(world);
   const variables = { PWD: `${world.root}/shop` };
-  assert.match(await world.fleet("up", { variables }), /shop_app is unchanged/);
+  assert.match(await world.fleet("up", { variables }), /Stack shop is unchanged/);
 });
 
 async function lacks({ store }: World): Promise<string[]> {
@@ -480,7 +480,7 @@ Deno.test("the files behind a merged text come back as they were written", async
   lose(world);
   await restore(world);
   for (const [name, then] of Object.entries(MERGED)) assert.equal(text(world, name), then);
-  assert.match(await world.fleet("up"), /shop_app is unchanged/);
+  assert.match(await world.fleet("up"), /Stack shop is unchanged/);
 });
 
 asRoot.test("a lost file outside the project waits in the spare folder", async () => {
@@ -498,7 +498,7 @@ Deno.test("after an edit of a merged text, that text comes back, and a backup sa
   assert.deepEqual(await lacks(world), ["merged"]);
   lose(world);
   await restore(world);
-  assert.match(await world.fleet("up"), /shop_app is unchanged/);
+  assert.match(await world.fleet("up"), /Stack shop is unchanged/);
 });
 
 Deno.test("the env files and variables of an inactive profile come back, also after an edit", async () => {

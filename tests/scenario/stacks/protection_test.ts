@@ -49,7 +49,7 @@ Deno.test("a login from service update survives every kind of deployment", async
   await world.fleet(SET_LOGIN);
   const text = await world.fleet("up");
   assert.equal(text.split(KEEPS).length, 2, text);
-  assert.match(await world.fleet("up"), /(?=[^]*shop_web is unchanged)[^]*keeps its login/);
+  assert.match(await world.fleet("up"), /(?=[^]*Stack shop is unchanged)[^]*keeps its login/);
   assert.doesNotMatch(text, /undoes|0123456789/);
   const deployments = [
     () => world.fleet("compose up -d"),

@@ -1,5 +1,5 @@
 /** Sends an image from an engine to the cluster's registry. */
-import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
+import { FleetError, kindOf, messageOf, withCause } from "@/src/base/errors.ts";
 import { resultOf } from "@/src/base/http/result_lines.ts";
 import { type LineLimit, readLines } from "@/src/base/lines.ts";
 import type { ImportedLayers } from "@/src/features/images/model/local_image.ts";
@@ -65,7 +65,7 @@ async function importByAgent(
       : error;
     throw new FleetError(
       kindOf(reason),
-      `${name}:${withoutBuildTag(tag)} was not stored: ${messageOf(reason)}`,
+      withCause(`${name}:${withoutBuildTag(tag)} was not stored`, reason),
     );
   }
 }

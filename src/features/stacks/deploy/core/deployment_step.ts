@@ -2,7 +2,7 @@
  * Takes a stored deployment one step further: it judges the services' tasks, or after `fleet down`
  * waits for their end. All state is in the store, so any leader can continue.
  */
-import { FleetError } from "@/src/base/errors.ts";
+import { FleetError, withCause } from "@/src/base/errors.ts";
 import { removeNetwork } from "@/src/core/control/networks.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
 import { canonical } from "@/src/model/json.ts";
@@ -117,7 +117,7 @@ function removeNetworks(tx: Transaction, ids: readonly string[]): string[] {
       removeNetwork({ tx }, { id });
     } catch (error) {
       if (!(error instanceof FleetError)) throw error;
-      warnings.push(`network ${name} stays: ${error.message}`);
+      warnings.push(withCause(`network ${name} stays`, error));
     }
   }
   return warnings;

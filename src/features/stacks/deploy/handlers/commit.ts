@@ -5,7 +5,7 @@
  */
 import type { Backend } from "@/src/api/backend.ts";
 import type { RouteParts } from "@/src/api/routes/parts.ts";
-import { kindOf, messageOf } from "@/src/base/errors.ts";
+import { kindOf, withCause } from "@/src/base/errors.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
 import type { Write } from "../../writes/write.model.ts";
 import type { DeployAnswer } from "../../request/request.model.ts";
@@ -75,7 +75,7 @@ async function recordPartial(
   { name, author, version }: DeployArguments,
   error: unknown,
 ): Promise<void> {
-  const aborted = bounded({ ...version, Aborted: `it was made in part: ${messageOf(error)}` });
+  const aborted = bounded({ ...version, Aborted: withCause("it was made in part", error) });
   await backend.call("stack.deploy", { name, author, version: aborted, services: [] })
     .catch(() => {});
 }

@@ -13,6 +13,7 @@ import { changedVolumes } from "../../data/core/changed_volumes.ts";
 import type { LostData } from "../../data/model/lost_data.ts";
 import type { DeployAnswer, DeployRequest } from "../../request/request.model.ts";
 import type { OlderImage } from "../../images/core/files_behind.ts";
+import { STANDBY_STAYS } from "../../standby/core/file_standby.ts";
 import { shownPlan } from "../core/shown_plan.ts";
 import type { CheckedPlan } from "../core/check_plan.ts";
 import { deployArguments, newVersion } from "../core/deploy_call.ts";
@@ -143,7 +144,11 @@ function answerOf(
     Version: 0,
     Services: [],
     Warnings: warnings,
-    Plan: { ...shown, Lines: [...shown.Lines, ...standbyLines, ...safeUpdate?.Lines ?? []] },
+    Plan: {
+      ...shown,
+      Lines: [...shown.Lines, ...standbyLines, ...safeUpdate?.Lines ?? []],
+      Changes: [...shown.Changes, ...standbyLines.filter((line) => line !== STANDBY_STAYS)],
+    },
     Pulls: [...images.lacking],
     ...(offeredFor.length > 0 && { NewImages: offeredFor }),
     ...(safeUpdate && { IsSafe: true }),

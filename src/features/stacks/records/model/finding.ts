@@ -20,6 +20,9 @@ export const FINDING_TITLES = {
 
 export const findingText = ({ Service, Why }: Finding): string => `${Service} ${Why}`;
 
+export const lacksHealthCheck = ({ Result, Why }: Finding): boolean =>
+  Result === "not-checked" && /^has no (known )?health check/.test(Why);
+
 export function withResult(
   findings: readonly Finding[] = [],
   result: Finding["Result"],

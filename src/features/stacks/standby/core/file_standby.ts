@@ -45,12 +45,14 @@ export function plannedStandby(
   return { field: fieldOf(present), lines: standbyLines(view, stack, present), warnings };
 }
 
+export const STANDBY_STAYS = "standby: no change";
+
 function standbyLines(view: View, stack: string, asked: FileStandby | undefined): string[] {
   const present = view.get("stack", stack)?.Standby;
   if (asked?.Switch !== "on") return endsStandby(present, asked) ? ["standby: ends"] : [];
   const { EveryMs, TakeOverMs } = asked;
   if (present?.EveryMs === EveryMs && present.TakeOverMs === TakeOverMs) {
-    return ["standby: no change"];
+    return [STANDBY_STAYS];
   }
   const duration = (ms: number) => formatDuration(ms * NS_PER_MS);
   const failover = TakeOverMs > 0

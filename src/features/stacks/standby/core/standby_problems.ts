@@ -2,6 +2,7 @@
  * The problems of apps whose standby is not ready, for `fleet doctor`, the dashboard and
  * notifications. Late copies of a ready standby are among the problems of volumes.
  */
+import { DOCTOR } from "@/src/model/app_words.ts";
 import { copiedSets } from "@/src/core/data/failover/copied_sets.ts";
 import { standbyState } from "@/src/core/data/standby/standby_state.ts";
 import type { Problem } from "@/src/model/problem.ts";
@@ -35,11 +36,14 @@ function problemOf(app: string, state: StandbyState): Problem | undefined {
   const Nodes = state.Reasons.flatMap((reason) =>
     reason.Kind === "node-unavailable" || reason.Kind === "never-copied" ? reason.Node : []
   );
+  const { WayOut: first } = reasons[0]!;
+  // The doctor prints this problem, beside the machine's own problems.
+  const way = first === DOCTOR ? "mend that cause" : first;
   return {
     ...common,
     Severity: "warning",
     Sentence: `its standby is not ready: ${reasons.map(({ Sentence }) => Sentence).join("; ")}`,
-    WayOut: `${reasons[0]!.WayOut}, or fleet stack standby --off ${app}`,
+    WayOut: `${way}, or fleet stack standby --off ${app}`,
     ...(Nodes.length === reasons.length && { Nodes }),
   };
 }
