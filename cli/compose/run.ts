@@ -17,12 +17,11 @@ import { providing } from "../project/providers.ts";
 import { removeServices } from "../project/remove_services.ts";
 import { findTakeover } from "../project/takeover.ts";
 import { parsePull, RESOLVE, up } from "../project/up.ts";
-import { ACCEPT_DATA, START_EMPTY, submitter } from "../stack/lost_data.ts";
+import { ACCEPT_DATA, DeploySender, START_EMPTY } from "../stack/deploy_sender.ts";
 import {
   readDockerConfig,
   textOf,
 } from "@/src/features/stacks/docker_config/docker_config.client.ts";
-import { withMeaningCheck } from "@/src/features/stacks/deploy/meaning_check.client.ts";
 import { thisMachine } from "../stack/machine.ts";
 import { managersStack } from "../stack/stack_details.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
@@ -229,12 +228,8 @@ async function create(
     Resolve: flags.pull ? RESOLVE[flags.pull] : "as-compose",
     SendLogins: flags.withRegistryAuth === true,
   };
-  const submit = withMeaningCheck(context.env, input, submitter(context, stack, flags));
-  let answer = await submit({ ...request, Pull: false });
-  if (answer.Pulls.length > 0) {
-    for (const image of answer.Pulls) context.print(`Pulling ${image}`);
-    answer = await submit({ ...request, Pull: true });
-  }
+  const sender = new DeploySender(context, stack, flags, input);
+  const answer = await sender.send(request, { pulls: true });
   for (const warning of answer.Warnings) context.warn(warning);
   return { ...answer.Services[0]!, hereId: request.Folder?.Node };
 }

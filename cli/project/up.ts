@@ -3,7 +3,7 @@ import { parseDuration } from "@/src/base/duration.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { choice } from "../spec/values.ts";
 import { deployFiles, type DeployFlags, imageCheck } from "../stack/deploy.ts";
-import { ACCEPT_DATA, START_EMPTY } from "../stack/lost_data.ts";
+import { ACCEPT_DATA, START_EMPTY } from "../stack/deploy_sender.ts";
 import {
   readUncheckedInput,
   type StackInput,

@@ -33,13 +33,9 @@ function watchParses(parsed: () => void): Disposable {
 }
 
 /** Runs `fleet up -d`, and lists its parses and requests, except those that follow the deployment. */
-async function up(files: Record<string, string>, { times = 1, digest = "" } = {}) {
+async function up(files: Record<string, string>, { times = 1 } = {}) {
   let steps: string[] = [];
-  const answer = ({ method, path, body }: SeenRequest): undefined => {
-    steps.push(`${method} ${path}`);
-    const meaning = (body as { Meaning?: { Digest: string } } | undefined)?.Meaning;
-    if (meaning && digest) meaning.Digest = digest;
-  };
+  const answer = ({ method, path }: SeenRequest): undefined => void steps.push(`${method} ${path}`);
   await using cluster = new CliCluster({ answer });
   using _watch = watchParses(() => steps.push("parse"));
   let err = "";
@@ -104,11 +100,6 @@ Deno.test("files that mean something else to the manager are deployed as one mer
   assert.equal(stored.Project, undefined);
   assert.match(err, /The cluster keeps the merged file/);
   assert.equal(deployments(steps), deployments((await up(PLAIN)).steps) + 1);
-});
-
-Deno.test("the person's files are kept if only the digests of two releases differ", async () => {
-  const { steps, stored } = await up(PLAIN, { digest: "other" });
-  const usual = await up(PLAIN);
-  assert.equal(deployments(steps), deployments(usual.steps) + 1);
-  assert.deepEqual(stored, usual.stored);
+  const betweenRequests = steps.slice(steps.indexOf(DEPLOY), steps.indexOf(DEPLOY) + 3);
+  assert.deepEqual(betweenRequests, [DEPLOY, "parse", DEPLOY], "only the manager parses again");
 });

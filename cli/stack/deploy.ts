@@ -18,7 +18,6 @@ import type { ResolveImage } from "@/src/core/stack/plan/plan.ts";
 import { buildImages } from "@/src/features/stacks/build/client/build.ts";
 import type { BuildFlags } from "@/src/features/stacks/build/client/build_context.ts";
 import { recordAborted } from "@/src/features/stacks/deploy/deployments.client.ts";
-import { withMeaningCheck } from "@/src/features/stacks/deploy/meaning_check.client.ts";
 import type { ComposeFlags } from "@/src/features/stacks/read/client/find_compose.ts";
 import {
   abortedText,
@@ -38,13 +37,12 @@ import { warningOnce } from "../warning_once.ts";
 import { addComposeFlags } from "./compose_flags.ts";
 import { type Extent, followDeployment, unchangedLine } from "./follow.ts";
 import { settleFiles } from "./left_behind.ts";
-import { ACCEPT_DATA, START_EMPTY, submitter } from "./lost_data.ts";
 import { thisMachine } from "./machine.ts";
 import { managersStack } from "./stack_details.ts";
 import { SAFE, showUpdate } from "./follow_update.ts";
 import { changesNothing, doneLines } from "./deploy_result.ts";
 import { SHOW_VALUES } from "./show_values.ts";
-import { DeploySender } from "./deploy_sender.ts";
+import { ACCEPT_DATA, DeploySender, START_EMPTY } from "./deploy_sender.ts";
 import { ZONE_LABEL } from "@/src/model/services/schedule.ts";
 import { tellNextJob } from "../next_run.ts";
 
@@ -136,15 +134,16 @@ export async function deployFiles(
   const context = warningOnce(given);
   const stack = read.desired.name;
   const { input, takeover, request } = await prepare(context, read, flags, selection);
-  const submit = withMeaningCheck(context.env, input, submitter(context, stack, flags));
+  const sender = new DeploySender(context, stack, flags, input);
   if (!flags.dryRun && Object.values(input.file.services).some((service) => service.build)) {
-    await checkBeforeBuild(submit, request);
+    await checkBeforeBuild(sender, request);
   }
   const { Built, ...log } = await build(context, input, flags);
   const built = { ...request, ...log, Folder: { ...request.Folder, Built } };
-  const sender = new DeploySender(context, built, { submit, flags });
   if (flags.dryRun || takeover) {
-    const { Plan } = await sender.send({ DryRun: true });
+    const plan = await sender.send({ ...built, DryRun: true }, { pulls: !flags.dryRun });
+    warnOfPlan(context, plan, built, flags);
+    const { Plan } = plan;
     if (takeover) {
       checkTakeover(takeover, Plan, flags.prune ?? false);
       for (const line of takeoverLines(input.desired, takeover, Plan)) context.print(line);
@@ -152,7 +151,11 @@ export async function deployFiles(
     if (flags.dryRun) return show ? show(Plan) : Plan.Lines.forEach((line) => context.print(line));
   }
   const deploy = async (takeoverSignal?: AbortSignal): Promise<number | void> => {
-    const answer = await sender.send({ DryRun: false });
+    // A takeover has shown its plan, and its app is down by now.
+    const answer = takeover
+      ? await sender.sendAnswered(built)
+      : await sender.send(built, { asksBeforeUndo: true, offersSafe: true, pulls: true });
+    warnOfPlan(context, answer, built, flags);
     const code = await followAnswer(context, stack, answer, flags, takeoverSignal);
     const failures = failuresOf(answer);
     for (const failure of failures) context.warn(`error: ${failure}`);
@@ -167,6 +170,19 @@ export async function deployFiles(
   if (!takeover) return await deploy();
   await confirm(context.env, `Take ${stack} over?`, flags.yes);
   return await takeOver(context, stack, takeover, deploy);
+}
+
+/** `fleet up` also names the services that run, but are no longer in the file. */
+function warnOfPlan(
+  { warn }: VerbContext,
+  { Warnings, Plan }: DeployAnswer,
+  { Selection }: DeployRequest,
+  { ignoresOrphans }: DeployFlags,
+): void {
+  for (const warning of Warnings) warn(warning);
+  const orphans = Plan.Services.filter(({ Step }) => Step === "stay").map(({ Name }) => Name);
+  if (!Selection || ignoresOrphans || orphans.length === 0) return;
+  warn(`Not in the file: ${orphans.join(", ")}; --remove-orphans removes them.`);
 }
 
 const failuresOf = ({ Failures = [], Unconfirmed }: DeployAnswer): readonly string[] =>
@@ -224,18 +240,17 @@ function requestOptions(flags: DeployFlags): Omit<DeployRequest, "File" | "Folde
     SendLogins: flags.withRegistryAuth === true,
     Goal: flags.until ?? "stable",
     ...(flags.timeout && { TimeoutMs: Math.ceil(flags.timeout / 1e6) }),
-    ...(flags.safe !== undefined && { Safe: flags.safe }),
     ...(flags.showValues && { ShowValues: true }),
   };
 }
 
 /** A build takes minutes and stores an image, so a refusal because of data must come first. */
 async function checkBeforeBuild(
-  submit: (request: DeployRequest) => Promise<DeployAnswer>,
+  sender: DeploySender,
   request: DeployRequest,
 ): Promise<void> {
   try {
-    await submit({ ...request, DryRun: true, Pull: false, Resolve: "never" });
+    await sender.ask({ ...request, DryRun: true, Resolve: "never" });
   } catch (error) {
     if (["conflict", "canceled"].includes(kindOf(error))) throw error;
   }

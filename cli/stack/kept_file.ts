@@ -2,25 +2,19 @@ import { parseDuration } from "@/src/base/duration.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { printableLine } from "@/src/base/printable.ts";
 import { originText } from "@/src/features/stacks/images/model/image_behind.ts";
-import { confirm, mayAsk } from "../confirm.ts";
+import { confirm } from "../confirm.ts";
 import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
 import { segment } from "@/src/client/query.ts";
 import type { VerbContext } from "../verb.ts";
 import { warningOnce } from "../warning_once.ts";
-import type { DeployAnswer } from "@/src/features/stacks/request/request.model.ts";
 import type {
   StackDetails,
   StackVersion,
 } from "@/src/features/stacks/overview/listed_stack.model.ts";
 import { followDeployment } from "./follow.ts";
-import { ACCEPT_DATA, START_EMPTY, submitter } from "./lost_data.ts";
-import { offerSafe, SAFE, showUpdate, unsafeNote } from "./follow_update.ts";
+import { ACCEPT_DATA, DeploySender, START_EMPTY } from "./deploy_sender.ts";
+import { SAFE, showUpdate } from "./follow_update.ts";
 import { SHOW_VALUES } from "./show_values.ts";
-
-type Plan =
-  & Record<"Lines" | "Notes" | "Missing", string[]>
-  & { Lost?: unknown[] }
-  & Pick<DeployAnswer, "NewImages" | "IsSafe">;
 
 export type KeptFlags = FlagsOf<typeof addKeptFlags>;
 
@@ -58,45 +52,32 @@ export async function keptFile(
  * The version `from` gives the data of configs and the digests of images.
  */
 export async function deployKept(
-  context: VerbContext,
+  given: VerbContext,
   stack: string,
   text: string,
   flags: KeptFlags,
   details: StackDetails,
   from?: number,
 ): Promise<number | void> {
-  const { client, env, print, warn } = warningOnce(context);
-  const path = `/fleet/stacks/${segment(stack)}`;
+  const context = warningOnce(given);
+  const { env, print, warn } = context;
   const body = {
     // Somebody may deploy while the editor or the question is open.
     After: details.Versions[0]?.Version ?? 0,
     File: text,
     Prune: flags.prune === true,
     ...(from ? { From: from } : { FromEditor: true }),
-    ...(flags.safe !== undefined && { Safe: flags.safe }),
     ...(flags.showValues && { ShowValues: true }),
     ...(flags.timeout && { TimeoutMs: Math.ceil(flags.timeout / 1e6) }),
   };
-  const plan = await client.post<Plan>(
-    `${path}/plan`,
-    { body },
-  );
-  if (plan.Missing.length > 0) throw new FleetError("conflict", plan.Missing.join("\n"));
-  const unguarded = !plan.IsSafe && flags.safe === undefined && plan.NewImages;
-  if (unguarded && mayAsk(env, flags)) {
-    const safe = await offerSafe(context, unguarded);
-    return await deployKept(context, stack, text, { ...flags, safe }, details, from);
-  }
-  if (unguarded && !flags.quiet) warn(unsafeNote(unguarded));
-  const submit = submitter(context, stack, flags);
-  // The question about lost data, or its refusal, comes before the question about the plan.
-  if (plan.Lost?.length) await submit({ ...body, DryRun: true, Pull: false });
-  for (const note of plan.Notes) warn(note);
-  if (!flags.quiet) { for (const line of plan.Lines) print(line); }
+  const sender = new DeploySender(context, stack, flags);
+  const plan = await sender.send({ ...body, DryRun: true }, { offersSafe: true });
+  for (const warning of plan.Warnings) warn(warning);
+  if (!flags.quiet) { for (const line of plan.Plan.Lines) print(line); }
   const origin = originText(details);
   if (origin && !flags.quiet) print(printableLine(origin));
   await confirm(env, `Deploy ${stack}?`, flags.yes);
-  const { Version, Warnings, Deployment, Update, Unconfirmed } = await submit(body);
+  const { Version, Warnings, Deployment, Update, Unconfirmed } = await sender.sendAnswered(body);
   for (const warning of Warnings) warn(warning);
   if (Update !== undefined) return await showUpdate(context, stack, Update, flags);
   if (Unconfirmed) {

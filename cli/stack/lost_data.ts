@@ -6,7 +6,7 @@ import {
   type LostData,
   lostSentence,
   startWithout,
-} from "@/src/features/stacks/data/model/lost_data.ts";
+} from "@/src/features/stacks/request/lost_data.model.ts";
 import type { DeployAnswer, DeployRequest } from "@/src/features/stacks/request/request.model.ts";
 import { cleanPath } from "@/src/model/data/task_data.ts";
 import { confirm, mayAsk } from "../confirm.ts";

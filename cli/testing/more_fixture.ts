@@ -345,12 +345,12 @@ const ROUTES: Readonly<Record<string, unknown>> = {
   "GET /fleet/stacks/shop/versions": VERSIONS,
   "GET /fleet/stacks/shop/versions/1": { File: "services: { web: { image: nginx:1.26 } }\n" },
   "GET /fleet/stacks/shop/versions/latest": { File: "services: { web: { image: nginx:1.27 } }\n" },
-  "POST /fleet/stacks/shop/plan": {
-    Lines: ["service shop_web: updated, replaces 2 tasks"],
-    Notes: [],
-    Missing: [],
+  "POST /fleet/stacks/shop/deploy": {
+    Version: 3,
+    Services: [],
+    Warnings: [],
+    Plan: { Lines: ["service shop_web: updated, replaces 2 tasks"] },
   },
-  "POST /fleet/stacks/shop/deploy": { Version: 3, Services: [], Warnings: [] },
   "POST /fleet/stacks/shop/jobs/cancel": [{
     Outcome: "cancelled",
     Sentence: "Cancelled the backup of shop: the data stays as it is",

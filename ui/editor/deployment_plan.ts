@@ -1,7 +1,7 @@
 /** Asks the cluster what the editor's files would change, after each pause in typing. */
 import { useLayoutEffect, useState } from "preact/hooks";
 import { send } from "../api.ts";
-import type { LostData } from "@/src/features/stacks/data/model/lost_data.ts";
+import type { LostData } from "@/src/features/stacks/request/lost_data.model.ts";
 
 /** The changes that a deployment of the compose file would make. */
 export interface Plan {

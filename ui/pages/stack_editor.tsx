@@ -7,7 +7,7 @@ import {
   type LostData,
   lostSentence,
   startWithout,
-} from "@/src/features/stacks/data/model/lost_data.ts";
+} from "@/src/features/stacks/request/lost_data.model.ts";
 import type { Mirror } from "../editor/code_mirror.ts";
 import { mapProject } from "../editor/entries.ts";
 import { lineFault } from "../editor/line_fault.ts";

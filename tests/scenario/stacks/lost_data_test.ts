@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 import { listVolumes } from "@/src/features/volumes/listing/volume_list.core.ts";
 import { historyEntriesOfData } from "@/src/features/volumes/core/events.ts";
 import { sentenceOf } from "@/src/features/history/core/sentence.ts";
-import type { LostData } from "@/src/features/stacks/data/model/lost_data.ts";
+import type { LostData } from "@/src/features/stacks/request/lost_data.model.ts";
 import { generationOf } from "@/src/model/data/data_records.ts";
 import { timeText } from "@/src/model/meta.ts";
 import type { Stranger } from "@/src/model/data/stranger.ts";

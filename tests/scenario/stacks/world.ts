@@ -103,6 +103,8 @@ export class World implements AsyncDisposable {
   isFull = false;
   /** What other nodes answer when they are asked for an image. */
   otherImage = "nowhere";
+  /** The methods and paths that commands have requested. */
+  readonly requests: string[] = [];
   /** Runs before each control call. It may throw, as the loss of the leader would. */
   beforeCall: (method: string) => void | Promise<void> = () => {};
   #nowMs = Date.UTC(2026, 0, 1);
@@ -347,8 +349,11 @@ export class World implements AsyncDisposable {
   #socket(user: string): string {
     const path = `${this.root}/${user}.sock`;
     if (!this.#servers.has(user)) {
-      const app = this.#app(user);
-      this.#servers.set(user, Deno.serve({ path, onListen() {} }, app));
+      const serve = (request: Request) => {
+        this.requests.push(`${request.method} ${new URL(request.url).pathname}`);
+        return this.#app(user)(request);
+      };
+      this.#servers.set(user, Deno.serve({ path, onListen() {} }, serve));
     }
     return path;
   }

@@ -3,6 +3,7 @@ import { FleetError } from "@/src/base/errors.ts";
 import { bool, type Infer, int, list, map, obj, oneOf, opt, str, uint } from "@/src/model/json.ts";
 import { StackProject } from "@/src/model/stacks/stack_project.ts";
 import { type Deployment, Goal, OnDisk, PathState } from "../records/model/stack.ts";
+import type { LostData } from "./lost_data.model.ts";
 import { RunRequest } from "./run_request.model.ts";
 
 /** What the client has found at the source of a bind mount. `ProjectPath` explains the fields. */
@@ -163,15 +164,12 @@ export const DeployRequest = obj({
   /** Whether this is a safe update. By default, the stack's setting says so. */
   Safe: opt(bool),
   /**
-   * Set if the client wants to offer its person a safe update. If the plan has `NewImages` and is
-   * no safe update yet, the manager only answers with the plan, and deploys nothing.
+   * These three name the questions that the client can ask. If the plan has any of them, the answer
+   * has them all, and nothing is deployed. Without `AskConsent`, `Lost` and `Opening` are refusals.
    */
-  OfferSafe: opt(bool),
-  /**
-   * Set if the client wants to ask before the work of others is undone. If the
-   * plan has `Undoes`, the manager only answers with the plan, and deploys nothing.
-   */
+  AskConsent: opt(bool),
   AskBeforeUndo: opt(bool),
+  OfferSafe: opt(bool),
   /** The person's consent to undo the edits in the cluster, so that `Undoes` leaves them out. */
   DropsEdits: opt(bool),
   /**
@@ -226,6 +224,12 @@ export interface DeployAnswer {
   readonly Failures?: readonly string[];
   /** Names the nodes whose proxies have not confirmed the logins and allowed addresses in time. */
   readonly Unconfirmed?: string;
+  /** Set if nothing was deployed, because the person must answer questions first. */
+  readonly AwaitsAnswers?: boolean;
+  /** The lost data that `StartEmpty` must still name. */
+  readonly Lost?: readonly LostData[];
+  /** A sentence about the new domains that still need `MayOpen`. */
+  readonly Opening?: string;
   /** The services that get another image, if the stack has data for a checkpoint. */
   readonly NewImages?: readonly string[];
   /** One sentence for each newer deployment, `secret update` or `config update` that it undoes. */

@@ -14,7 +14,7 @@ import { withOneOffs } from "../records/core/stack_services.ts";
 import { planEject } from "./core/eject_plan.ts";
 import { refuseEject } from "./core/leaving_stack.ts";
 import { keptSecrets } from "../project_files/core/updated_files.ts";
-import { refuseBehind } from "../images/core/files_behind.ts";
+import { behindRefusal } from "../images/core/files_behind.ts";
 import type { DataForCompose, EjectPlan, EjectRequest } from "./model/eject.ts";
 import { quickPlan } from "../plan/handlers/planner.ts";
 import { readAs } from "../request/read_as.handlers.ts";
@@ -74,7 +74,8 @@ export async function checkedEject(
     requestSignal,
   );
   // An older image can damage newer data, so it needs the person's consent (`GoesBack`).
-  if (!request.Deploy.GoesBack) refuseBehind(behind);
+  const olderImage = request.Deploy.GoesBack ? undefined : behindRefusal(behind);
+  if (olderImage) throw olderImage;
   if (replacedSecret) {
     refuseEject(
       stack,

@@ -17,7 +17,7 @@ import { dataTitle, isFolder, isScratch } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Way } from "@/src/model/tasks/wait.ts";
 import { lastBackupLacks } from "@/src/features/backups/records/model/stack_backup.ts";
-import type { LostData } from "../model/lost_data.ts";
+import type { LostData } from "../../request/lost_data.model.ts";
 import { withMounts } from "./mounts.ts";
 import type { NeededMount } from "./needed_data.ts";
 import { isBeingRestored } from "@/src/core/data/jobs/reservation.ts";

@@ -11,20 +11,18 @@ import { replicasOf } from "@/src/model/services/service.ts";
 import { safeUpdatesOf } from "../../plan/core/safe_updates.ts";
 import type { DeployAnswer, DeployRequest } from "../../request/request.model.ts";
 import { beginSafeUpdate, commit, commitOneOff } from "./commit.ts";
-import { refuseBehind } from "../../images/core/files_behind.ts";
+import { withQuestions } from "./questions.ts";
 import { refusePaused } from "../../operations/paused.calls.ts";
-import { joinRefusals } from "../../writes/core/joined_refusals.ts";
 import { specsOf } from "../../writes/core/writes.ts";
 import { makePlan, MAX_PLAN_ATTEMPTS, type Planned } from "../../plan/handlers/planner.ts";
 import { beginPlanning, type Planning, readCluster } from "../../plan/handlers/planning.ts";
 import { sendMovedFiles } from "../../project_files/moved_files.handlers.ts";
-import { refuseOpening } from "../../protection/core/opened_domains.ts";
 import { stackOf } from "../../records/core/stack_services.ts";
 import { OtherMeaningError } from "../../plan/handlers/check_meaning.ts";
 
 /**
  * The answer if the manager reads another stack from the files than the client did. The client then
- * checks the files itself, and may send one merged text in their place.
+ * sends one merged text in their place.
  */
 const OTHER_MEANING: DeployAnswer = {
   Version: 0,
@@ -67,24 +65,14 @@ export async function deployStack(
 /** Makes one attempt. It answers with the plan alone if the client must ask or announce first. */
 async function planAndDeploy(planning: Planning): Promise<DeployAnswer> {
   const planned = await makePlan(planning);
-  const { request } = planning.input;
-  const { answer, refusals } = planned;
-  if (refusals.length > 0) throw joinRefusals(refusals);
-  // These two need the person's consent: new domains that lack the old ones' protection, and files
-  // that would bring back an older image.
-  if (!request.MayOpen) refuseOpening(planned.draft.opening);
-  if (!request.DryRun && !request.GoesBack) refuseBehind(planned.behind);
-  if (clientAsksFirst(request, answer)) return answer;
-  if (request.DryRun) return answer.IsSafe ? await withRoomWarnings(planning, planned) : answer;
+  const answer = withQuestions(planning.input, planned);
+  if (answer.AwaitsAnswers) return answer;
+  if (planning.input.request.DryRun) {
+    return answer.IsSafe ? await withRoomWarnings(planning, planned) : answer;
+  }
   // The client announces the pulls, and then sends the request again.
   if (answer.Pulls.length > 0) return answer;
   return await deploy(planning, planned);
-}
-
-/** Whether the client wants to ask its person about this plan before anything is deployed. */
-function clientAsksFirst(request: DeployRequest, answer: DeployAnswer): boolean {
-  if (request.AskBeforeUndo && answer.Undoes) return true;
-  return request.OfferSafe === true && answer.NewImages !== undefined && !answer.IsSafe;
 }
 
 /**

@@ -19,15 +19,15 @@ export interface OlderImage {
   readonly rollback?: string;
 }
 
-/** @throws FleetError conflict if an older image would start because the files lack an edit */
-export function refuseBehind(older: readonly OlderImage[]): void {
+/** Undefined unless an older image would start because the files lack an edit. */
+export function behindRefusal(older: readonly OlderImage[]): FleetError | undefined {
   const behind = older.flatMap((image) => image.behind ?? []);
-  if (behind.length === 0) return;
+  if (behind.length === 0) return undefined;
   const causes = behind.map(behindSentence).join("; ");
   const newer = [...new Set(behind.map(({ Ran }) => Ran))].join(" and ");
   const rollback = older.find((image) => image.rollback)?.rollback;
   const otherWay = rollback ? `, or go back with ${rollback}` : "";
-  throw new FleetError(
+  return new FleetError(
     "conflict",
     `${causes}, which can damage the newer data: write ${newer} into the files (fleet up on a terminal offers that)${otherWay}`,
   );

@@ -15,7 +15,7 @@ import type { FreedSubnet, Write } from "../../writes/write.model.ts";
 import type { Loss } from "../../data/core/lost_data.ts";
 import type { NeededMount } from "../../data/core/needed_data.ts";
 import { outsideUser } from "../../data/core/own_data.ts";
-import { lostRefusal } from "../../data/model/lost_data.ts";
+import { isGivenUp, lostRefusal } from "../../request/lost_data.model.ts";
 import { abandonedVersionAt } from "../../versions/core/abandoned_version.ts";
 import { FirstNodes } from "../../placement/core/first_nodes.ts";
 import { withFirstDomain } from "./first_domain.ts";
@@ -24,7 +24,6 @@ import type { CheckContext } from "./check_context.ts";
 import { completePlan } from "./complete_plan.ts";
 import { refusalsOf } from "./plan_refusals.ts";
 import { warningsOf } from "./plan_warnings.ts";
-import type { PlanInput } from "./plan_input.ts";
 import { checkSize } from "../../writes/core/rehearsal.ts";
 import { type RehearsedPlan, rehearsePlan } from "./rehearse_plan.ts";
 import type { StackOriginals } from "../../project_files/core/planned_originals.ts";
@@ -70,21 +69,14 @@ export function checkPlan(context: CheckContext): CheckedPlan {
   const { input, draft } = context;
   checkSize(input.stack, draft.whole.services.length, input.person);
   const withAllData = checkWithout(context, []);
-  const givenUp = withAllData.lost.filter((loss) => hasConsent(input, loss));
+  const givenUp = withAllData.lost.filter((loss) =>
+    isGivenUp(loss, input.stack, input.request.StartEmpty)
+  );
   if (givenUp.length === 0) return withAllData;
   const forbidden = givenUp.flatMap((loss) => sharedDataRefusal(context, loss) ?? []);
   const checked = checkWithout(context, givenUp);
   // The second check no longer counts the data that is given up as lost, but the answer lists it.
   return { ...checked, lost: withAllData.lost, refusals: [...forbidden, ...checked.refusals] };
-}
-
-/**
- * Whether the request lets the services start without this lost data. A person can name a volume
- * with or without the stack's prefix.
- */
-function hasConsent({ stack, request }: PlanInput, loss: Loss): boolean {
-  const names = request.StartEmpty ?? [];
-  return names.some((name) => loss.Name === name || loss.Name === `${stack}_${name}`);
 }
 
 /** Only an administrator may give up data that is also used outside the stack. */

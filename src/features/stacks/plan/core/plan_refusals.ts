@@ -1,6 +1,6 @@
 /**
- * Lists all reasons for which a plan cannot be deployed. The order matters: a client gets only the
- * refusals that have the kind of the first one.
+ * Lists all reasons for which a plan cannot be deployed. The order matters: the first one gives
+ * its kind to the error that a client gets.
  */
 import { HostAccessError } from "@/src/core/access/service_change.ts";
 import type { FleetError } from "@/src/base/errors.ts";

@@ -8,7 +8,7 @@ import { clusterOf } from "@/src/model/view.ts";
 import type { Loss } from "../../data/core/lost_data.ts";
 import { dataChanges } from "../../data/core/data_changes.ts";
 import { findRename } from "../../data/core/renamed_project.ts";
-import { startWithout } from "../../data/model/lost_data.ts";
+import { startWithout } from "../../request/lost_data.model.ts";
 import type { FirstNodes } from "../../placement/core/first_nodes.ts";
 import { changedNetworks } from "./changed_networks.ts";
 import { notRestored } from "./not_restored.ts";

@@ -10,7 +10,7 @@ import type { StackPlan } from "@/src/core/stack/plan/plan.ts";
 import type { NodeData } from "@/src/model/data/volume.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { changedVolumes } from "../../data/core/changed_volumes.ts";
-import type { LostData } from "../../data/model/lost_data.ts";
+import type { LostData } from "../../request/lost_data.model.ts";
 import type { DeployAnswer, DeployRequest } from "../../request/request.model.ts";
 import type { OlderImage } from "../../images/core/files_behind.ts";
 import { STANDBY_STAYS } from "../../standby/core/file_standby.ts";

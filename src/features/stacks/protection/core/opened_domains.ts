@@ -49,10 +49,9 @@ export function openedDomains(
   return `this deployment would open ${domains} without the protection of ${owners}`;
 }
 
-/** @throws FleetError conflict if {@link openedDomains} has returned a sentence */
-export function refuseOpening(sentence: string | undefined): void {
-  if (sentence === undefined) return;
-  throw new FleetError(
+/** @param sentence the result of {@link openedDomains} */
+export function openingRefusal(sentence: string): FleetError {
+  return new FleetError(
     "conflict",
     `${sentence}: write the protection into the file, such as ${LOGINS_LABEL} under deploy.labels; to open the domain, add allow=everybody to it under x-domains, or confirm that with fleet up on a terminal`,
   );

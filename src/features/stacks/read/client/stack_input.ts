@@ -59,6 +59,8 @@ export interface StackInput {
    * `Meaning`, the first call parses the project again, and may change to the merged text.
    */
   checked(): Promise<StackInput>;
+  /** The same input with the merged text. It needs no further parse. */
+  merged(): StackInput;
   /** Reads the same files again, and repeats no warning. */
   readAgain(env: FileEnvironment): Promise<StackInput>;
 }
@@ -164,7 +166,7 @@ async function withSourceForm(
   project: ParsedProject,
   Folder: FilesRequest["Folder"],
   warn: (line: string) => void,
-  common: Omit<StackInput, "request" | "isMerged" | "checked">,
+  common: Omit<StackInput, "request" | "isMerged" | "checked" | "merged">,
 ): Promise<StackInput> {
   // Makes an input whose request has no `Meaning`, so that it needs no further check.
   const checkedInput = ({ Overrides, ...source }: SourceForm, isMerged: boolean): StackInput => {
@@ -178,6 +180,7 @@ async function withSourceForm(
       request,
       isMerged,
       checked: () => Promise.resolve(input),
+      merged: () => isMerged ? input : merged(),
     };
     return input;
   };

@@ -16,6 +16,13 @@ export interface LostData {
   readonly Ways: readonly string[];
 }
 
+/** A person can name a volume with or without the stack's prefix. */
+export const isGivenUp = (
+  { Name }: LostData,
+  stack: string,
+  names: readonly string[] = [],
+): boolean => names.some((name) => Name === name || Name === `${stack}_${name}`);
+
 /** What a person agrees to, such as "start empty". */
 export const startWithout = (lost: readonly LostData[]): string =>
   lost.some(({ IsOther }) => IsOther) ? "start with what is there now" : "start empty";
