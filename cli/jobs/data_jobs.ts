@@ -15,6 +15,7 @@ import { bytesText } from "../render/text.ts";
 import type { VerbContext } from "../verb.ts";
 import { type Followed, onChange } from "./follow.ts";
 import { moveProgress } from "@/src/features/volumes/moves/move_progress.model.ts";
+import type { ShownVolume } from "@/src/features/volumes/inventory/volume_list.model.ts";
 
 const LAST = { backup: "LastBackup", restore: "LastRestore", check: "LastCheck" } as const;
 
@@ -59,7 +60,7 @@ function dataJob<Answer, Result extends Pick<JobResult, "ID" | "Problem">>(
 }
 
 export const volumeJob = (context: VerbContext, name: string, id: string, Kind: JobKind) =>
-  dataJob<Volume, JobResult>(context, {
+  dataJob<ShownVolume, JobResult>(context, {
     ...{ job: { Kind, Names: [name] }, id, path: volumePath(name) },
     read({ Job, ...volume }) {
       if (Job?.ID !== id) return [false, volume[LAST[Kind]]];

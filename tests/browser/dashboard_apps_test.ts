@@ -15,6 +15,7 @@ import {
   occupySamples,
   samplePages,
 } from "./support/sample_cluster.ts";
+import { storeJob } from "@/src/features/backups/jobs/core/job_records.ts";
 
 const offScreen = (page: Page) =>
   page.locator("button, a.button, .badge, .card").evaluateAll((all) =>
@@ -171,11 +172,12 @@ Deno.test("the dashboard shows apps truthfully, at every width", async (t) => {
       await see("[data-record]:has-text('3: deploying') tr:has-text('non-zero exit')");
       await see("[data-record] p:has-text('this deployment undoes that')");
       assert.deepEqual(await violations(page), []);
-      const Job = {
+      const job = {
         ID: "j",
         Kind: "restore",
         Phase: "stop",
-        NodeID: "node1",
+        Parts: [{ Name: "notes_old", NodeID: "node1", Slots: [] }],
+        Author: "",
         StartedAt: "",
         Replacing: true,
       } as const;
@@ -183,7 +185,10 @@ Deno.test("the dashboard shows apps truthfully, at every width", async (t) => {
         NodeID: "node1",
         Users: [{ Slot: "notes_old.1", At: "", Stack: "notes" }],
       }];
-      world.write((tx) => tx.create("volume", { ID: "notes_old", Places, Job }));
+      world.write((tx) => {
+        tx.create("volume", { ID: "notes_old", Places });
+        storeJob(tx, job, job.Parts);
+      });
       await see("[data-job]:has-text('restore of notes_old')");
       await page.click("text=Cancel the deployment…");
       await see("dialog[open]:has-text('The deployment of notes ends')");
@@ -193,7 +198,10 @@ Deno.test("the dashboard shows apps truthfully, at every width", async (t) => {
       );
       await page.keyboard.press("Escape");
       await closed();
-      world.write((tx) => tx.remove("volume", "notes_old"));
+      world.write((tx) => {
+        tx.remove("job", job.ID);
+        tx.remove("volume", "notes_old");
+      });
       await see("[data-record] h2:has-text('3: cancelled')");
     });
 

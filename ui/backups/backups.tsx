@@ -1,5 +1,7 @@
-import type { ListedVolume } from "@/src/features/volumes/inventory/volume_list.model.ts";
-import type { Volume } from "@/src/model/data/volume.ts";
+import type {
+  ListedVolume,
+  ShownVolume,
+} from "@/src/features/volumes/inventory/volume_list.model.ts";
 import type { JobResult, VolumeJob } from "@/src/model/data/volume_backup.ts";
 import { lossNote } from "@/src/features/backups/records/model/losses.ts";
 import type { Snapshot } from "@/src/features/backups/records/model/snapshot.ts";
@@ -16,7 +18,7 @@ const LOOK_EVERY_MS = 1_500;
 const SNAPSHOTS = "/api/fleet/repository/snapshots";
 const DOES = { backup: "Backing up", restore: "Restoring", check: "Checking a backup" } as const;
 
-type Shown = Partial<Volume> & { readonly Data: readonly ListedVolume[] };
+type Shown = Partial<ShownVolume> & { readonly Data: readonly ListedVolume[] };
 
 /** The backups of one volume or folder. The parameters `do` and `restore` name the open dialog. */
 export function Backups({ name }: { name: string }) {
@@ -107,7 +109,7 @@ function Result({ of: { At, Problem, Bytes = 0, Note } }: { of: JobResult }) {
   return <>{time}, complete, {bytes(Bytes)} {Note && <span class="wrong">{Note}</span>}</>;
 }
 
-function Progress({ job: { Kind, Phase, Problem, Bytes = 0, Total = 0 } }: { job: VolumeJob }) {
+function Progress({ job: { Kind, Phase, Problem, Bytes = 0 } }: { job: VolumeJob }) {
   if (Problem !== undefined) {
     return (
       <Failure
@@ -118,7 +120,7 @@ function Progress({ job: { Kind, Phase, Problem, Bytes = 0, Total = 0 } }: { job
   const more = { wait: ": waits for its turn", run: "", stop: ": its tasks are stopped" }[Phase];
   return (
     <p>
-      <Bar value={Bytes} of={Total} tone="busy" label={DOES[Kind] + more} />
+      <Bar value={Bytes} of={0} tone="busy" label={DOES[Kind] + more} />
     </p>
   );
 }

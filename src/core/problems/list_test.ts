@@ -76,10 +76,10 @@ Deno.test("a wait for a job on the data is a notice, unless that job is stuck or
       task: [task("pending", { Err: Wait.Problem }, { Spec, NodeID: undefined, Wait })],
       volume: [{ ID: "db", Places: [{ NodeID: "1" }], ...work }],
     }).problems.filter(({ Subject }) => Subject === "web").map(({ Severity }) => Severity);
-  const Job = { ID: "j", Kind: "restore", Phase: "stop", NodeID: "1" };
+  const Reserved = { ID: "j", Kind: "restore", Stops: ["1"], NodeID: "1" };
   assert.deepEqual(severities({ Move: { From: "1", To: "2", Phase: "switch" } }), ["notice"]);
-  assert.deepEqual(severities({ Job }), ["notice"]);
-  assert.deepEqual(severities({ Job: { ...Job, Problem: "disk full" } }), ["error"]);
+  assert.deepEqual(severities({ Reserved }), ["notice"]);
+  assert.deepEqual(severities({ Reserved: { ...Reserved, IsStuck: true } }), ["error"]);
   assert.deepEqual(severities({}), ["error"]);
 });
 

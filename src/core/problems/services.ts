@@ -318,8 +318,8 @@ function waitsForJob(view: View, task: Task): boolean {
   if (waitOf(task)?.Kind !== "data-busy") return false;
   const service = view.get("service", task.ServiceID ?? "");
   return service && projectSwitches(view, service).length > 0 || dataNames(task).some((name) => {
-    const volume = view.get("volume", name);
-    return reservationOf(volume) !== undefined && volume?.Job?.Problem === undefined;
+    const job = reservationOf(view.get("volume", name));
+    return job !== undefined && !job.IsStuck;
   });
 }
 

@@ -15,8 +15,6 @@ import { checkoutRoute } from "./restore/checkout_route.routes.ts";
 import { fileRoutes } from "./files/file.routes.ts";
 import { restoreRoutes } from "./restore/restore.routes.ts";
 import { stackDataRoutes } from "./stack.routes.ts";
-import { dropStackJobs } from "./jobs/core/stack_job_ends.ts";
-import { refuseDuringRestore } from "./jobs/core/stack_job_progress.ts";
 import { stackEvent } from "./schedules/core/stack_backup_status.ts";
 import { stackFigures, stackProblems } from "./schedules/core/stack_backup_problems.ts";
 import { recordSeal } from "./repository/adapters/record_seal.ts";
@@ -35,10 +33,11 @@ import { noteUnsavedData } from "./schedules/core/unsaved_of_removed.ts";
 import { leadBackups } from "./leader/leader_backups.ts";
 import { FormerState } from "./records/model/former_state.ts";
 import { isFileOfFormerState } from "./restore/core/former_states.ts";
-import { migrations } from "./core/migrations.ts";
+import { dropUnconvertedJobs, migrations } from "./core/migrations.ts";
 import { withPresentFolders } from "./restore/core/moved_record.ts";
 import { JobRecord } from "./records/model/data_job.ts";
 import { dropJobRecords } from "./jobs/core/job_ends.ts";
+import { refuseDuringRestore } from "./restore/core/restore_progress.ts";
 
 export const backups: Feature<OwnBackups> = {
   name: "backups",
@@ -76,7 +75,7 @@ export const backups: Feature<OwnBackups> = {
   settle: refuseDuringRestore,
   // A cluster that has come from a backup cannot trust its records of jobs and saved data.
   afterRestore(tx) {
-    dropStackJobs(tx);
+    dropUnconvertedJobs(tx);
     dropJobRecords(tx);
     dropCheck(tx);
     doubtVolumes(tx);

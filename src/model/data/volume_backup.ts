@@ -1,6 +1,6 @@
 /**
  * What the cluster stores about backups of volumes and folders: the restic repository, the
- * schedule, the job in progress, and the results of past jobs.
+ * schedule, the reservation by a job, and the results of past jobs.
  */
 import { bool, type Infer, int, labels, list, obj, oneOf, opt, str } from "../json.ts";
 import { DataLoss } from "./data_loss.ts";
@@ -100,57 +100,48 @@ export const JOB_KINDS = ["backup", "restore", "check"] as const;
 export type JobKind = typeof JOB_KINDS[number];
 
 /**
- * A backup, a restore, or a check of a backup. If the leader changes, the new leader continues the
- * job. Each volume and folder of a job has this record, with the same id.
+ * A job as volumes stored it before the table `job`. Until the migration, it still reserves its
+ * volume and stops its tasks.
  */
-export const VolumeJob = obj({
+export const UnconvertedJob = obj({
   ID: str,
   Kind: oneOf(JOB_KINDS),
-  /** The node whose data is saved or replaced; for a check, the node that reads the repository. */
   NodeID: str,
-  /** Set if a person has started the backup. */
   ByHand: opt(bool),
-  /** The data that a backup has left out from its start. */
   Missing: opt(list(MissingPart)),
-  /** The snapshot to restore or to check. */
   Snapshot: opt(str),
-  /** Set instead of `Snapshot` to restore the data that the node set aside at this time. */
   Aside: opt(str),
-  /** The folder's path in that snapshot or set-aside data, if it has moved since. */
-  SavedAs: opt(str),
-  /** All volumes and folders that are saved or replaced at one moment, if there are several. */
+  /** All volumes and folders of the job, if there are several. Each has a copy of it. */
   Names: opt(list(str)),
-  /** The slots that use this volume's restored data afterwards. */
   Slots: opt(list(str)),
-  /**
-   * Set once a restore may have replaced some data. The tasks then stay stopped until all data is
-   * replaced, and only another restore can take the job's place.
-   */
   Replacing: opt(bool),
-  /**
-   * Set if a person allows the restore to delete the old data, where the disk has no room to set it
-   * aside.
-   */
   Overwrite: opt(bool),
-  /** Why a restore with `Replacing` has not finished. The leader keeps trying. */
   Problem: opt(str),
   StartedAt: str,
-  /**
-   * `wait`: the job has not begun. `run`: the job is in progress. `stop`: the job is in progress,
-   * and tasks must stay stopped so that they do not use the data.
-   */
   Phase: oneOf(["wait", "run", "stop"]),
   Bytes: opt(int),
-  Total: opt(int),
   /**
-   * A job with these three fields is a {@link JobReservation}. `Stack` is its stack, `Nodes` are
-   * its `Stops`, and `OfUpdate` is set if its kind is `update`.
+   * A job with these three fields is only a {@link JobReservation}. `Stack` is its stack, `Nodes`
+   * are its `Stops`, and `OfUpdate` is set if its kind is `update`.
    */
   Stack: opt(str),
   Nodes: opt(list(str)),
   OfUpdate: opt(bool),
 });
-export type VolumeJob = Infer<typeof VolumeJob>;
+export type UnconvertedJob = Infer<typeof UnconvertedJob>;
+
+/** The job that has reserved a volume, as the volume's details show it. */
+export interface VolumeJob {
+  readonly ID: string;
+  readonly Kind: JobKind;
+  /** `wait`: the job has not begun. `stop`: tasks must not use the data now. */
+  readonly Phase: "wait" | "run" | "stop";
+  readonly Bytes?: number;
+  /** Set once some data may be replaced, so that the job cannot be cancelled. */
+  readonly Replacing?: boolean;
+  /** Why a restore with `Replacing` has not finished. The leader keeps trying. */
+  readonly Problem?: string;
+}
 
 /** Keeps other work away from a volume during the job `ID`. */
 export const JobReservation = obj({
@@ -163,6 +154,8 @@ export const JobReservation = obj({
   NodeID: str,
   /** Set while the job waits to begin. */
   Waits: opt(bool),
+  /** Set while the job fails at a step that it cannot give up. */
+  IsStuck: opt(bool),
   /** The nodes on which no task may use the data now. */
   Stops: opt(list(str)),
   /** Set if the job restores the data: the slots that use it afterwards. */
@@ -238,7 +231,7 @@ export const backupFields = {
   /** Data to restore after a total loss; see `core/data/waits/awaited_after_loss.ts`. */
   Awaited: opt(list(AwaitedData)),
   BackupPlan: opt(BackupPlan),
-  Job: opt(VolumeJob),
+  Job: opt(UnconvertedJob),
   Reserved: opt(JobReservation),
   LastBackup: opt(JobResult),
   /** The last successful backup, if a later one has failed. */

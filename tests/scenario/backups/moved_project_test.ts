@@ -26,6 +26,7 @@ import { planRecovery } from "@/src/features/backups/recovery/core/recovery_plan
 import { putStackBackups } from "@/src/features/backups/records/core/stack_records.ts";
 import { backupOfApp } from "@/src/features/stacks/status/core/protection.ts";
 import type { App } from "@/src/features/stacks/status/core/apps.ts";
+import { jobOfStack } from "@/src/features/backups/records/model/data_job.ts";
 
 const MOUNTS = ["./files:/files", "$PWD/db:/db", "./conf:/conf:ro", "bound:/bound"];
 const PARTS = ["bound", "conf", "db", "files"];
@@ -86,7 +87,7 @@ Deno.test("a restore after a move fills today's folders from the old names", asy
   const context = rehearsal(shop.world.store, 0);
   perform(context, "repository.set", { url: "/nas", password: "a long password", env: {} });
   perform(context, "stack.restore", args);
-  const job = context.tx.get("backup", "shop")!.Job!;
+  const job = jobOfStack(context.tx, "shop")!;
   const [{ request }] = restoreShares(context.tx, job.Parts, job, "shop") as [Share];
   assert.deepEqual(request.parts.map(({ savedAs }) => savedAs).sort(), shop.pathsIn("shop"));
 });
@@ -128,9 +129,10 @@ Deno.test("the restore of a moved folder takes the app's snapshots of its old pa
 
   const context = rehearsal(store, 0);
   perform(context, "volume.start-job", { name: files, kind: "restore", nodeId, parts });
-  const jobs = [db, files].map((name) => context.tx.get("volume", name)!.Job!);
+  const [job] = context.tx.all("job");
+  const stored = [db, files].map((name) => job!.Parts.find(({ Name }) => Name === name)!);
   assert.deepEqual(
-    jobs.map(({ Snapshot, SavedAs }) => [Snapshot, SavedAs]),
+    stored.map(({ Snapshot, SavedAs }) => [Snapshot, SavedAs]),
     old.map((path) => ["aaaaaaaa", path]),
   );
 });

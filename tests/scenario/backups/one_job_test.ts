@@ -10,18 +10,23 @@ import { clusterOf } from "@/src/model/view.ts";
 import type { Person } from "@/src/model/access/person.ts";
 import { OWN_LEVELS } from "@/src/model/upgrade/format.ts";
 import { SHOP, stackDataWorld } from "../volumes/stack_data_world.ts";
+import { backups } from "@/src/features/backups/feature.ts";
 
 type World = Awaited<ReturnType<typeof stackDataWorld>>;
 
 const DB = "/fleet/volumes/shop_db";
 const BACKUP_CALLS = ["backup-read", "backup-save", "backup-after"];
+const RESTORE_CALLS = ["stage", "complete"];
+const Parts = [{ Name: "shop_db", Snapshot: "11111111", Time: "", Slots: ["shop_db.1"] }];
 
 /** Each job has the database on h3 among its parts. `calls` are those that can be cancelled. */
 const JOBS = [
   { path: SHOP, kind: "backup", body: {}, calls: BACKUP_CALLS },
   { path: DB, kind: "backup", body: {}, calls: BACKUP_CALLS },
+  { path: SHOP, kind: "restore", body: {}, calls: RESTORE_CALLS },
+  { path: DB, kind: "restore", body: { Node: "h3", Parts }, calls: RESTORE_CALLS },
 ] as const;
-const RESULTS = { backup: "LastBackup" } as const;
+const RESULTS = { backup: "LastBackup", restore: "LastRestore" } as const;
 
 const db = (world: World) => world.store.get("volume", "shop_db")!;
 
@@ -43,7 +48,7 @@ for (const { path, kind, body, calls } of JOBS) {
   };
 
   Deno.test(`a new leader finishes the ${kind} of ${path}, and no job starts beside it`, async () => {
-    for (const call of calls) {
+    for (const call of kind === "restore" ? [...calls, "replace"] : calls) {
       using world = await heldAt(call);
       await assert.rejects(world.ask(`${DB}/backup`, {}), /runs already/);
       await assert.rejects(world.ask(`${SHOP}/backup`, {}), /runs already/);
@@ -126,19 +131,83 @@ Deno.test("a backup of volumes that an upgrade has cut off keeps its tasks stopp
   assert(isIdle(world));
 });
 
-Deno.test("a stack's backup that an upgrade has cut off ends", async () => {
-  using world = await stackDataWorld();
-  const release = world.hold("h3 backup-read");
-  await world.ask(`${SHOP}/backup`, {});
+/** Stores the stack's job as the last release did. */
+function unconvert(world: World): string {
   world.stopLeading();
   const { Stack: _stack, ...Job } = world.job()!;
   world.write((tx) => {
     tx.remove("job", Job.ID);
     tx.update("backup", { ...world.state(), Job });
   });
+  return Job.ID;
+}
+
+for (const [kind, call] of [["backup", "backup-read"], ["restore", "replace"]] as const) {
+  Deno.test(`a stack's ${kind} that an upgrade has cut off ends`, async () => {
+    using world = await stackDataWorld();
+    await world.ask(`${SHOP}/backup`, {});
+    const release = world.hold(`h3 ${call}`);
+    await world.ask(`${SHOP}/${kind}`, {});
+    const id = unconvert(world);
+    await upgrade(world);
+    await world.lead();
+    await release();
+    const { ID, Problem } = world.state()[RESULTS[kind]]!;
+    assert.deepEqual([ID, Problem, world.state().Job], [id, undefined, undefined]);
+    assert.deepEqual([world.store.count("service"), isIdle(world)], [2, true]);
+  });
+}
+
+Deno.test("an older cluster that was saved while a restore replaced data loses those services", async () => {
+  using world = await stackDataWorld();
+  await world.ask(`${SHOP}/backup`, {});
+  world.hold("h3 replace");
+  await world.ask(`${SHOP}/restore`, {});
+  unconvert(world);
+  world.write((tx) => backups.afterRestore!(tx));
+  assert.deepEqual([world.store.count("service"), world.state().Job], [0, undefined]);
+  assert.match(world.state().LastRestore!.Problem!, /run fleet stack restore shop/);
+});
+
+Deno.test("a restore of volumes that an upgrade has cut off halfway cannot be given up, and ends", async () => {
+  using world = await stackDataWorld();
+  world.stopLeading();
+  const Job = {
+    ID: "j",
+    Kind: "restore",
+    NodeID: "node3",
+    Snapshot: "11111111",
+    StartedAt: timeText(world.clock.now()),
+    Phase: "stop",
+    Bytes: 10,
+    Replacing: true,
+  } as const;
+  world.write((tx) => tx.update("volume", { ...db(world), Job }));
+  const before = reservationOf(db(world));
   await upgrade(world);
+  assert.deepEqual([db(world).Reserved, db(world).Job], [before, undefined]);
+  assert.deepEqual([before?.Stops, before?.Slots], [["node3"], ["shop_db.1"]]);
+
+  world.fail("h3 data-untouched");
+  world.fail("h3 replace");
   await world.lead();
-  await release();
-  assert.deepEqual([world.state().GoodBackup?.ID, world.state().Job], [Job.ID, undefined]);
-  assert(isIdle(world));
+  await assert.rejects(world.ask(`${DB}/cancel-job`, {}), /has begun to replace.*--node NODE/);
+  assert.equal(db(world).Reserved?.IsStuck, true);
+  world.before.clear();
+  await world.clock.advance(15_000);
+  const { ID, Problem, Snapshot } = db(world).LastRestore!;
+  assert.deepEqual([ID, Problem, Snapshot, isIdle(world)], ["j", undefined, "11111111", true]);
+  assert.deepEqual(world.homes("shop_db"), ["shop_db.1 node3"]);
+});
+
+Deno.test("a stack's reservation in the form of a job becomes only a reservation", async () => {
+  using world = await stackDataWorld();
+  const mark = { ID: "u", Stack: "shop", NodeID: "node3", StartedAt: "" };
+  const Job = { ...mark, Kind: "backup", Phase: "run", OfUpdate: true } as const;
+  world.write((tx) => tx.update("volume", { ...db(world), Job }));
+  await upgrade(world);
+  assert.deepEqual([db(world).Reserved, world.store.count("job")], [
+    { ...mark, Kind: "update" },
+    0,
+  ]);
 });

@@ -1,6 +1,5 @@
 /** A backup has the project's mounted files as they are now, and they tie no service to a node. */
 import assert from "node:assert/strict";
-import { endWaitForFile } from "@/src/features/backups/jobs/core/restored_files.ts";
 import type { StackRecord } from "@/src/features/backups/records/model/stack_backup.ts";
 import { lostProjectFiles } from "@/src/features/backups/recovery/core/lost_project_files.ts";
 import { withRestoredOriginals } from "@/src/features/backups/restore/core/project_parts.ts";
@@ -23,6 +22,7 @@ import type { Person } from "@/src/model/access/person.ts";
 import { timeText } from "@/src/model/meta.ts";
 import { makeTask } from "../../support/make_task.ts";
 import { STACK, World } from "../stacks/world.ts";
+import { endWaitForFile } from "@/src/features/backups/jobs/core/restored_data.ts";
 
 const MOUNTS = ["./conf:/c:ro", "./empty:/e:ro", "$PWD/page:/p:ro", "../films:/f:ro"];
 const FILES = ["conf", "empty", "key", "page"];

@@ -90,12 +90,12 @@ class Cluster extends DataCluster {
   async restore({ restores }: RestorePlan): Promise<void> {
     for (const restore of restores) {
       const job = this.begin(restore);
-      this.perform("volume.job-progress", { ...job, job: { Phase: "stop" } });
+      this.perform("job.progress", { id: job.id, change: { Phase: "stop" } });
       // This cluster runs the enforcer, which stops the tasks, only for a new leader.
       this.changeLeader();
       await this.run();
       for (const { Name } of restore.Parts) this.put(restore.NodeID, Name);
-      this.perform("volume.job-ended", { ...job, result: {} });
+      this.perform("job.ended", { id: job.id, result: {} });
     }
     await this.run();
   }
@@ -316,7 +316,7 @@ Deno.test("only a restore of all its data follows a restore that is stuck halfwa
   cluster.backUp();
   const job = cluster.begin(cluster.plan().restores[0]!);
   const stuck = { Phase: "stop", Replacing: true, Problem: "node n1 is down" } as const;
-  cluster.perform("volume.job-progress", { ...job, job: stuck });
+  cluster.perform("job.progress", { id: job.id, change: stuck });
   cluster.changeLeader();
   await cluster.run();
   cluster.lose("n1");

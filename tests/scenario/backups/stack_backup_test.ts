@@ -196,7 +196,7 @@ Deno.test("each replica gets its own data back, also after the stack was taken d
   await world.ask(`${SHOP}/down`, {});
   const adopt = world.hold("h3 replace");
   await world.ask(`${SHOP}/restore`, {});
-  const parts = world.state().Job!.Parts.filter(({ Name }) => Name === "shop_logs");
+  const parts = world.job()!.Parts.filter(({ Name }) => Name === "shop_logs");
   assert.equal(new Set(parts.map(({ Snapshot }) => Snapshot)).size, 2);
   await adopt();
   assert.deepEqual(world.homes("shop_logs"), ["shop_logs.1 node2", "shop_logs.2 node3"]);
@@ -307,7 +307,7 @@ Deno.test("a backup keeps the data of a service that is down while the others ru
   };
   assert.deepEqual(await saved(), ["shop_db", "shop_files", "shop_media"]);
   await world.ask(`${SHOP}/restore`, {});
-  assert.deepEqual([world.state().Job, world.state().LastRestore!.Problem], [undefined, undefined]);
+  assert.deepEqual([world.job(), world.state().LastRestore!.Problem], [undefined, undefined]);
   assert.deepEqual(world.homes("shop_db"), ["shop_db.1 node3"]);
   world.change("node3", () => ({ Status: { State: "down" } }));
   assert.deepEqual(await saved(), ["shop_files", "shop_media"]);
@@ -422,7 +422,7 @@ Deno.test("only an administrator's restore writes a project, and it ends althoug
     await world.ask(`${SHOP}/restore`, {}, person);
     await until("the restore has ended", async () => {
       await world.clock.advance(1_000);
-      return world.state().Job === undefined;
+      return world.job() === undefined;
     });
     const { Problem, ProjectNote = "" } = world.state().LastRestore!;
     assert.equal(Problem, undefined);

@@ -8,7 +8,7 @@ import { placeOfSlot } from "@/src/core/data/location/places.ts";
 import { dueFailovers } from "@/src/core/data/failover/failovers.ts";
 import { orchestrate } from "@/src/core/orchestrator/orchestrate.ts";
 import { waitsFor } from "@/src/core/scheduler/dependencies.ts";
-import { dropStackJobs } from "@/src/features/backups/jobs/core/stack_job_ends.ts";
+import { dropJobRecords } from "@/src/features/backups/jobs/core/job_ends.ts";
 import { planAsideRestore } from "@/src/features/backups/restore/core/aside_plan.ts";
 import { planRestores } from "@/src/features/backups/restore/core/restore_plan.ts";
 import { formerAddressOf } from "@/src/model/networks/former_addresses.ts";
@@ -176,7 +176,7 @@ Deno.test("after a power cut, a restore that has replaced nothing can be cancell
     world.hold("h3 complete");
     await world.lead();
     await world.ask(`${path}/cancel-job`, {});
-    assert.equal(world.store.get("volume", "shop_db")!.Job, undefined);
+    assert.equal(world.store.get("volume", "shop_db")!.Reserved, undefined);
     if (!isVolume) assert.deepEqual(await world.run(), SERVERS);
   }
 });
@@ -224,12 +224,12 @@ Deno.test("services do not come back on data that may be restored in part", asyn
     await world.run();
     await world.clock.advance(15_000);
     assert.deepEqual(await world.run(), []);
-    if (end === "recovery") world.write(dropStackJobs);
+    if (end === "recovery") world.write(dropJobRecords);
     else {
       world.write((tx) => tx.remove("node", "node3"));
       await world.ask(`${SHOP}/cancel-job`, {});
     }
-    assert.deepEqual([world.state().Job, world.store.count("service")], [undefined, 0]);
+    assert.deepEqual([world.job(), world.store.count("service")], [undefined, 0]);
   }
 });
 
@@ -330,14 +330,14 @@ Deno.test("a restore that 0.3.0 has left stuck for room is finished by one with 
   await world.run();
   // That release removed the services at once, and noted no past.
   world.write((tx) => {
-    const { Past: _, ...Job } = world.state().Job!;
-    tx.update("backup", { ...world.state(), Job });
+    const { Past: _, ...job } = tx.get("job", world.job()!.ID)!;
+    tx.update("job", job);
     for (const { ID } of [...tx.all("service")]) tx.remove("service", ID);
   });
   world.before.clear();
   world.disk.kept = "nothing";
   await world.lead();
-  assert.match(world.state().Job!.Problem!, /--overwrite/);
+  assert.match(world.job()!.Problem!, /--overwrite/);
   await world.ask(`${SHOP}/restore`, { Overwrite: true });
   assert.deepEqual(await world.run(), SERVERS);
 });
@@ -475,7 +475,7 @@ Deno.test("a restore knows the name of a node that was removed", async () => {
     for (const change of nodeRemoval(tx, [tx.get("node", "node3")!], 0)) tx.perform(change);
   });
   await world.clock.advance(60_000);
-  assert.equal(world.state().Job?.Problem, "h3 was removed from the cluster");
+  assert.equal(world.job()?.Problem, "h3 was removed from the cluster");
   const { Lines } = await world.ask(`${SHOP}/restore`, {});
   assert(Lines.includes("volume shop_db: restored on h1, because h3 is lost"), Lines.join());
 });

@@ -59,7 +59,7 @@ class Cluster extends DataCluster {
     for (const restore of Restores) {
       const job = this.begin(restore);
       for (const { Name } of restore.Parts) this.put(restore.NodeID, Name);
-      this.perform("volume.job-ended", { ...job, result: {} });
+      this.perform("job.ended", { id: job.id, result: {} });
     }
     await this.run();
     return Restores.map(({ Node, Parts: [part] }) =>
@@ -132,7 +132,7 @@ Deno.test("an app with more paths than one job takes comes back, and starts with
   const [first] = cluster.plan().Restores;
   const job = cluster.begin(first!);
   for (const { Name } of first!.Parts) cluster.put("n1", Name);
-  cluster.perform("volume.job-ended", { ...job, result: {} });
+  cluster.perform("job.ended", { id: job.id, result: {} });
   await cluster.run();
   assert.equal(cluster.made().length, first!.Parts.length);
   await cluster.recover();
@@ -148,7 +148,7 @@ Deno.test("a repeated recovery follows a running restore, and keeps each restore
   const job = cluster.begin(cluster.plan().Restores[0]!);
   assert.deepEqual(cluster.plan().Running, [{ ID: job.id, Name: "data" }]);
   assert.deepEqual(cluster.plan().Restores, []);
-  cluster.perform("volume.job-ended", { ...job, result: { Problem: "the disk is full" } });
+  cluster.perform("job.ended", { id: job.id, result: { Problem: "the disk is full" } });
   assert.deepEqual(await cluster.recover(), ["data of n1 to n1"]);
   assert.match(
     cluster.plan().Waiting.join(),

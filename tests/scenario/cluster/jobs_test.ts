@@ -29,7 +29,7 @@ Deno.test("an update reserves its data until it ends", async () => {
   world.push(9);
   await world.ask(`${SHOP}/update`);
   await world.pass(60, () => world.state()?.Job?.Step === "judge");
-  assert.deepEqual([db().Job, db().Reserved?.Kind], [undefined, "update"]);
+  assert.deepEqual(db().Reserved?.Kind, "update");
   const volume = "/fleet/volumes/shop_db";
   for (const path of [`${volume}/reset`, `${volume}/cancel-job`, `${SHOP}/backup`]) {
     await assert.rejects(world.ask(path), /shop is being updated: .* fleet stack cancel shop/);

@@ -54,7 +54,7 @@ Deno.test("set-aside data on another node comes before an older backup, and its 
   const { NodeID: nodeId, Parts: parts } = planAsideRestore(cluster.store, wish).restores[0]!;
   const job = cluster.perform("volume.start-job", { name: "data", kind: "restore", nodeId, parts });
   for (const name of BOTH) cluster.put("n2", name);
-  cluster.perform("volume.job-ended", { name: "data", ...job, result: {} });
+  cluster.perform("job.ended", { id: job.id, result: {} });
   await cluster.run();
   assert.deepEqual(cluster.places("db"), ["n2"]);
 });

@@ -1,10 +1,14 @@
 /**
- * Gives one form to the three ways in which a volume's record stores a reservation: as `Reserved`
- * or `Job`, or as `Move`.
+ * Gives one form to the ways in which a volume's record stores a reservation: as `Reserved`, as
+ * `Move`, or until the migration as `Job`.
  */
 import { busyWith, type JobName } from "../../../model/job.ts";
 import type { Volume, VolumeMove } from "../../../model/data/volume.ts";
-import type { JobReservation, VolumeJob } from "../../../model/data/volume_backup.ts";
+import type {
+  JobReservation,
+  UnconvertedJob,
+  VolumeJob,
+} from "../../../model/data/volume_backup.ts";
 import { placeOfSlot } from "../location/places.ts";
 import { serviceOfSlot } from "../location/task_data.ts";
 
@@ -22,42 +26,38 @@ export function reservationOf(volume: Volume | undefined): Reservation | undefin
   return volume.Move && reservationOfMove(volume.Move);
 }
 
-function identityOf(
-  { ID, StartedAt, Stack }: VolumeJob | VolumeMove,
-): Pick<Reservation, "ID" | "StartedAt" | "Stack"> {
-  return Stack ? { ID, StartedAt, Stack } : { ID, StartedAt };
-}
-
-function reservationOfMove(move: VolumeMove): Reservation {
-  const reservation: Reservation = { ...identityOf(move), Kind: "move", NodeID: move.From };
-  return move.Phase === "switch" ? { ...reservation, Stops: [move.From, move.To] } : reservation;
-}
-
-function reservationOfJob(volume: Volume, job: VolumeJob): Reservation {
+function reservationOfMove({ ID, StartedAt, Stack, From, To, Phase }: VolumeMove): Reservation {
   return {
-    ...identityOf(job),
-    Kind: job.OfUpdate ? "update" : job.Kind,
-    NodeID: job.NodeID,
-    ...(job.Phase === "wait" && { Waits: true }),
-    ...(job.Phase === "stop" && { Stops: job.Nodes ?? [job.NodeID] }),
-    ...(job.Kind === "restore" && { Slots: job.Slots ?? impliedSlots(volume, job.NodeID) }),
+    ID,
+    Kind: "move",
+    StartedAt,
+    NodeID: From,
+    ...(Stack && { Stack }),
+    ...(Phase === "switch" && { Stops: [From, To] }),
   };
 }
 
-/**
- * A reservation as the job that a volume's details show. `Replacing` says that the tasks
- * stay stopped, because some data may be replaced already.
- */
-export function asVolumeJob({ Kind, Waits, Stops, ...common }: JobReservation): VolumeJob {
-  const kindOfUpdate = common.Slots ? "restore" : "backup";
-  const running: VolumeJob = {
-    ...common,
-    Kind: Kind === "update" ? kindOfUpdate : Kind,
-    Phase: Waits ? "wait" : "run",
+export function reservationOfJob(volume: Volume, job: UnconvertedJob): JobReservation {
+  const { ID, StartedAt, NodeID, Stack } = job;
+  return {
+    ID,
+    Kind: job.OfUpdate ? "update" : job.Kind,
+    StartedAt,
+    NodeID,
+    ...(Stack && { Stack }),
+    ...(job.Phase === "wait" && { Waits: true }),
+    ...(job.Problem !== undefined && { IsStuck: true }),
+    ...(job.Phase === "stop" && { Stops: job.Nodes ?? [NodeID] }),
+    ...(job.Kind === "restore" && { Slots: job.Slots ?? impliedSlots(volume, NodeID) }),
   };
-  const job: VolumeJob = Stops ? { ...running, Phase: "stop", Nodes: Stops } : running;
-  if (Kind !== "update") return job;
-  return Stops ? { ...job, OfUpdate: true, Replacing: true } : { ...job, OfUpdate: true };
+}
+
+/** A safe update shows as the backup, or the restore, of its checkpoint. */
+export function asVolumeJob({ ID, Kind, Waits, Stops, Slots }: JobReservation): VolumeJob {
+  const runningPhase = Stops ? "stop" : "run";
+  const Phase = Waits && !Stops ? "wait" : runningPhase;
+  if (Kind !== "update") return { ID, Kind, Phase };
+  return { ID, Kind: Slots ? "restore" : "backup", Phase, ...(Stops && { Replacing: true }) };
 }
 
 /**

@@ -1,9 +1,10 @@
 /** What the list of volumes, and the search for a stack, get from the tables of backups. */
 import type { BackupLookups } from "@/src/features/volumes/inventory/core/backup_lookups.ts";
 import { volumeBackupCheck } from "../records/model/volume_backup_check.ts";
+import { jobOfStack } from "../records/model/data_job.ts";
 
 export const lookups: BackupLookups = {
-  knowsStack: (view, stack) => view.get("backup", stack) !== undefined,
+  knowsStack: (view, stack) => (view.get("backup", stack) ?? jobOfStack(view, stack)) !== undefined,
   progressOf(view, jobId) {
     const { Bytes, Replacing, Problem } = view.get("job", jobId) ?? {};
     return {

@@ -9,9 +9,8 @@ import {
   setRepository,
 } from "../repository/core/repositories.ts";
 import { planBackups } from "../schedules/core/backup_plans.ts";
-import { endVolumeRestore, progressJob } from "../jobs/core/volume_job_ends.ts";
 import { startJob } from "./volume_jobs.ts";
-import type { BackupPlan, JobKind, JobResult, VolumeJob } from "@/src/model/data/volume_backup.ts";
+import type { BackupPlan, JobKind } from "@/src/model/data/volume_backup.ts";
 import type { PastTask } from "@/src/model/tasks/past_task.ts";
 import type { Handlers } from "@/src/core/control/feature.ts";
 import type { ServicesToRestore } from "@/src/features/stacks/versions/model/stack_lookups.ts";
@@ -19,8 +18,6 @@ import type { NodesKey } from "../repository/model/backup_repository.ts";
 import type { RestorePart } from "../records/model/snapshot.ts";
 import type { StackResult } from "../records/model/stack_backup.ts";
 import { planStackBackups } from "../schedules/core/stack_backup_plan.ts";
-import { endStackJob } from "../jobs/core/stack_job_ends.ts";
-import { progressWithFormerState } from "../restore/core/former_states.ts";
 import { startStackBackup } from "../save/core/start_stack_backup.ts";
 import { startStackRestore } from "../restore/core/start_stack_restore.ts";
 import type { CancelMethod } from "@/src/core/control/jobs.ts";
@@ -40,6 +37,7 @@ import { endJob } from "../jobs/core/job_ends.ts";
 import { storeJob, withChange } from "../jobs/core/job_records.ts";
 import { putStackBackups } from "../records/core/stack_records.ts";
 import { cancelJob } from "../jobs/core/running_jobs.ts";
+import { advanceRestore } from "../restore/core/restore_progress.ts";
 
 interface Methods {
   /** Sets the repository for backups of volumes. */
@@ -117,24 +115,6 @@ interface Methods {
     };
     result: { id: string };
   };
-  /** Records the progress of a job. The result is false if the job was aborted. */
-  "volume.job-progress": {
-    args: {
-      name: string;
-      id: string;
-      job: Partial<Pick<VolumeJob, "Phase" | "Bytes" | "Total" | "Replacing" | "Problem">>;
-    };
-    result: boolean;
-  };
-  "volume.job-ended": {
-    args: {
-      name: string;
-      id: string;
-      result: Partial<Omit<JobResult, "Reason">>;
-      reason?: JobResult["Reason"];
-    };
-    result: null;
-  };
   /** Changes the schedule of a stack or of `ALL_STACKS`, and the data that backups leave out. */
   "stack.plan-backups": {
     args: {
@@ -168,31 +148,6 @@ interface Methods {
     };
     result: { id: string };
   };
-  /**
-   * Records the progress of a stack's restore. The result is false if the job has ended.
-   */
-  "stack.job-progress": {
-    args: {
-      name: string;
-      id: string;
-      job: Partial<
-        Pick<StackJob, "Phase" | "Bytes" | "Problem" | "Replacing" | "Note" | "Unrestored">
-      >;
-    };
-    result: boolean;
-  };
-  "stack.job-ended": {
-    args: {
-      name: string;
-      id: string;
-      result: Partial<Omit<StackResult, "ID" | "At">>;
-      /** What runs after a restore. */
-      revival?: ServicesToRestore;
-      /** The excluded data that a restore makes again if it is lost. */
-      blanks?: readonly Blank[];
-    };
-    result: null;
-  };
   /** Records what a backup has read of the data that it leaves out. */
   "stack.blanks": { args: { name: string; blanks: readonly Blank[] }; result: null };
   /** Does nothing if the job has ended. A backup keeps the tasks of the parts `stopped` stopped. */
@@ -208,6 +163,10 @@ interface Methods {
       isUnread?: boolean;
       /** The parts that a backup has saved, with their snapshots. The default is all of the job's. */
       parts?: readonly StackPart[];
+      /** What runs after a stack's restore. */
+      revival?: ServicesToRestore;
+      /** The excluded data that a stack's restore makes again if it is lost. */
+      blanks?: readonly Blank[];
     };
     result: null;
   };
@@ -238,20 +197,17 @@ export const methods: Handlers<keyof Methods> = {
   "repository.check-ended": endCheck,
   "volume.plan-backups": planBackups,
   "volume.start-job": startJob,
-  "volume.job-progress": progressJob,
-  "volume.job-ended": endVolumeRestore,
   "stack.plan-backups": planStackBackups,
   "stack.backup": startStackBackup,
   "stack.restore": startStackRestore,
-  "stack.job-progress": progressWithFormerState,
-  "stack.job-ended": endStackJob,
   "stack.blanks"({ tx }, { name, blanks }) {
     putStackBackups(tx, name, { Blanks: blanks });
     return null;
   },
-  "job.progress"({ tx, nowMs }, { id, change, stopped }) {
-    const job = tx.get("job", id);
-    if (job) storeJob(tx, withChange(job, change, nowMs), stopped);
+  "job.progress"(context, { id, change, stopped }) {
+    const job = context.tx.get("job", id);
+    if (job?.Kind === "restore") advanceRestore(context, job, change);
+    else if (job) storeJob(context.tx, withChange(job, change, context.nowMs), stopped);
     return null;
   },
   "job.ended": endJob,

@@ -3,9 +3,11 @@ import type { Migration } from "@/src/core/control/migrations.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
 import type { JobResult } from "@/src/model/data/volume_backup.ts";
-import type { DataJob } from "../records/model/data_job.ts";
+import type { DataJob, StackJob } from "../records/model/data_job.ts";
 import { storeJob } from "../jobs/core/job_records.ts";
 import type { StackBackups } from "../records/model/stack_backup.ts";
+import { reservationOfJob } from "@/src/core/data/jobs/reservation.ts";
+import { abandonStackJob } from "../jobs/core/stack_job_ends.ts";
 
 export const migrations: readonly Migration[] = [
   { to: 8, table: "volume", convert: addReasons },
@@ -39,12 +41,19 @@ function withReason(result: JobResult): JobResult {
 }
 
 /** Up to 0.7.0, each volume of a job had a copy of that job. */
-function moveVolumeJob(tx: Transaction, { ID: name, Job: old, UpdatedAt }: Volume): void {
-  if (!old || old.Stack !== undefined || old.Kind === "restore") return;
-  const volumes = (old.Names ?? [name])
-    .flatMap((other) => tx.get("volume", other) ?? [])
+function moveVolumeJob(tx: Transaction, volume: Volume): void {
+  const { Job: old, ...idle } = volume;
+  if (!old) return;
+  if (old.Stack !== undefined) {
+    // In 0.3.0, such a copy was the reservation of a stack's job.
+    tx.update("volume", { ...idle, Reserved: reservationOfJob(volume, old) });
+    return;
+  }
+  const volumes = (old.Names ?? [volume.ID])
+    .flatMap((name) => tx.get("volume", name) ?? [])
     .filter(({ Job }) => Job?.ID === old.ID);
-  const { ID, Kind, StartedAt, Phase, Missing } = old;
+  const { ID, Kind, StartedAt, Phase, Missing, Replacing, Overwrite, Problem, Bytes } = old;
+  const isStopped = Phase === "stop";
   const job: DataJob = {
     ID,
     Kind,
@@ -54,21 +63,45 @@ function moveVolumeJob(tx: Transaction, { ID: name, Job: old, UpdatedAt }: Volum
     Parts: volumes.map(partOf),
     ...(Kind === "backup" && !old.ByHand && { Scheduled: true }),
     ...(Missing && { Missing }),
-    // The stop was the last change of the volume's record.
-    ...(Phase === "stop" && { StoppedAt: UpdatedAt }),
+    ...(Replacing && { Replacing }),
+    ...(Overwrite && { Overwrite }),
+    ...(Problem !== undefined && { Problem }),
+    ...(isStopped && Bytes !== undefined && { Bytes }),
+    // The stop was usually the last change of the volume's record.
+    ...(isStopped && { StoppedAt: volume.UpdatedAt }),
   };
   // The new reservations replace the copies.
-  storeJob(tx, job, Phase === "stop" ? job.Parts : []);
+  storeJob(tx, job, isStopped ? job.Parts : []);
 }
 
 function partOf(volume: Volume): DataJob["Parts"][number] {
-  const { NodeID, Snapshot } = volume.Job!;
-  return { Name: volume.ID, NodeID, Slots: [], ...(Snapshot !== undefined && { Snapshot }) };
+  const { Snapshot, Aside } = volume.Job!;
+  const { NodeID, Slots = [] } = reservationOfJob(volume, volume.Job!);
+  return {
+    Name: volume.ID,
+    NodeID,
+    Slots,
+    ...(Snapshot !== undefined && { Snapshot }),
+    ...(Aside !== undefined && { Time: Aside }),
+  };
 }
 
 /** Up to 0.7.0, a stack's record had its job. The reservations stay as they are. */
-function moveStackJob(tx: Transaction, { Job, ...record }: StackBackups): void {
-  if (!Job || Job.Kind === "restore") return;
+function moveStackJob(tx: Transaction, record: StackBackups): void {
+  const job = takeJob(tx, record);
+  if (job) tx.create("job", job);
+}
+
+/** A cluster that comes from a backup drops its jobs before the migration runs. */
+export function dropUnconvertedJobs(tx: Transaction): void {
+  for (const record of [...tx.all("backup")]) {
+    const job = takeJob(tx, record);
+    if (job) abandonStackJob(tx, job);
+  }
+}
+
+function takeJob(tx: Transaction, { Job, ...record }: StackBackups): StackJob | undefined {
+  if (!Job) return undefined;
   tx.update("backup", record);
-  tx.create("job", { ...Job, Stack: record.ID });
+  return { ...Job, Stack: record.ID };
 }

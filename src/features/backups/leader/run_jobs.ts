@@ -27,7 +27,7 @@ import { type JobRecords, JobRunner } from "@/src/roles/manager/job_runner.ts";
 import { namesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import { backupJob } from "../save/leader/backup_steps.ts";
 import { checkJob } from "./check_snapshot.ts";
-import { concernsJobs, restoreJob, storedRestores } from "./run_one_job.ts";
+import { restoreJob } from "../restore/leader/restore_steps.ts";
 
 const POLL_EVERY_MS = 10_000;
 /** How often {@link VolumeBackups.alone} checks whether the running backup has ended. */
@@ -67,11 +67,10 @@ export class VolumeBackups {
     this.#saveState = saveState;
     this.#work = work;
     this.#tools = tools;
-    const restore = restoreJob(() => this.#hasMetDamage = true);
     this.#runner = new JobRunner<DataJob, StepContext>({
       clock: work.options.clock,
       logger: work.options.logger,
-      kinds: { backup: backupJob, restore, check: checkJob },
+      kinds: { backup: backupJob, restore: restoreJob, check: checkJob },
       records: this.#records(),
       contextOf: (job, signal) => this.#contextOf(job, signal),
     });
@@ -80,7 +79,7 @@ export class VolumeBackups {
   #records(): JobRecords<DataJob> {
     const { store, perform, logger } = this.#work.options;
     return {
-      list: () => [...store.all("job"), ...storedRestores(store)],
+      list: () => [...store.all("job")],
       async begin({ ID: id }) {
         if (store.get("job", id)?.Phase !== "wait") return;
         await perform("job.progress", { id, change: { Phase: "run" } });
@@ -112,9 +111,7 @@ export class VolumeBackups {
   start(signal: AbortSignal): void {
     this.#leading = signal;
     const { store, clock } = this.#work.options;
-    const unsubscribe = store.onApply((changes) => {
-      if (changes.some(concernsJobs)) this.#runner.sync();
-    }, ["job", "volume", "backup"]);
+    const unsubscribe = store.onApply(() => this.#runner.sync(), ["job"]);
     let cancelTimer = () => {};
     const pollSchedules = () => {
       this.#startDue().catch((error: unknown) =>

@@ -139,8 +139,7 @@ function world() {
   };
   const begin = (name: string) => call("volume.start-job", { name, kind: "backup" });
   const volume = (name: string) => store.get("volume", name)!;
-  const job = (name: string) =>
-    store.get("job", volume(name).Reserved?.ID ?? "") ?? volume(name).Job;
+  const job = (name: string) => store.get("job", volume(name).Reserved?.ID ?? "");
   /** Adds a running task of `db` that uses both volumes. */
   const useBoth = () =>
     write((tx) => {
@@ -431,14 +430,10 @@ Deno.test("a node of another version begins no backup, and a scheduled one fails
 });
 
 Deno.test("a restore that a node of 0.3.0 has begun to put in place waits for its upgrade", async () => {
-  const { lead, answer, volume, job, restoreBoth, clock, write, seen, describe } = world();
+  const { lead, answer, volume, job, restoreBoth, clock, call, seen, describe } = world();
   await restoreBoth();
-  write((tx) => {
-    for (const name of ["a", "b"]) {
-      const Job = { ...volume(name).Job!, Phase: "stop", Bytes: 200, Replacing: true } as const;
-      tx.update("volume", { ...volume(name), Job });
-    }
-  });
+  const change = { Phase: "stop", Bytes: 200, Replacing: true } as const;
+  await call("job.progress", { id: job("a")!.ID, change });
   describe({ kernel: 3, volumes: 3 });
   const stop = lead();
   for (let turn = 0; turn < 100; turn++) await clock.advance(10_000);

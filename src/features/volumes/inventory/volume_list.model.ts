@@ -1,6 +1,6 @@
 /** The rows of `GET /fleet/volumes`, which `fleet volume ls` and the dashboard show. */
-import type { CopyPlan, MoveResult, VolumeMove } from "@/src/model/data/volume.ts";
-import type { BackupCheck } from "@/src/model/data/volume_backup.ts";
+import type { CopyPlan, MoveResult, Volume, VolumeMove } from "@/src/model/data/volume.ts";
+import type { BackupCheck, VolumeJob } from "@/src/model/data/volume_backup.ts";
 
 /** The move that takes an app with a standby off a drained node. */
 export type DrainMove =
@@ -86,3 +86,6 @@ export interface ListedVolume {
   /** A warning to show to users about this data. */
   readonly Note?: string;
 }
+
+/** A volume's record as the API shows it. */
+export type ShownVolume = Omit<Volume, "Job" | "Reserved"> & { readonly Job?: VolumeJob };

@@ -5,7 +5,6 @@
 import { messageOf } from "@/src/base/errors.ts";
 import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
 import type { CopyLosses } from "@/src/model/data/data_loss.ts";
-import { timeMs } from "@/src/model/meta.ts";
 import { tunnelAddressOf } from "@/src/model/networks/tunnel_plan.ts";
 import type { Leader } from "@/src/roles/manager/cluster_work.ts";
 import { DATA_CALLS } from "./data_calls.model.ts";
@@ -30,16 +29,6 @@ export class VolumeWork {
   /** Returns a `VolumeWork` whose calls to nodes count as the progress of this job. */
   of(job: Pick<Job, "ID" | "Kind">): VolumeWork {
     return new VolumeWork({ ...this.options, watch: this.options.jobWatch?.of(job) });
-  }
-
-  /**
-   * Returns the time at which the volume's tasks began to stop for a move or a job. The tasks stop
-   * when the phase becomes `switch` or `stop`. That phase change is the volume's most recent
-   * update, so the volume's `UpdatedAt` gives the time, even after a change of leader.
-   */
-  pauseBeganMs(name: string): number {
-    const { store, clock } = this.options;
-    return timeMs(store.get("volume", name)?.UpdatedAt) || clock.now();
   }
 
   /**

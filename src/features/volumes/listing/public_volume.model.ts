@@ -1,6 +1,5 @@
 /** The public answer of `GET /fleet/volumes/NAME`, which `fleet volume inspect` prints. */
-import type { Volume } from "@/src/model/data/volume.ts";
-import type { ListedVolume } from "../inventory/volume_list.model.ts";
+import type { ListedVolume, ShownVolume } from "../inventory/volume_list.model.ts";
 
 interface PublicVolume {
   readonly Name: string;
@@ -47,7 +46,7 @@ interface PublicResult {
   readonly Problem?: string | undefined;
 }
 
-type WholeVolume = Volume & Pick<PublicVolume, "Name" | "Services" | "With"> & {
+type WholeVolume = ShownVolume & Pick<PublicVolume, "Name" | "Services" | "With"> & {
   readonly Data: readonly ListedVolume[];
 };
 

@@ -18,8 +18,6 @@ export const LEADER_METHODS: readonly ControlMethod[] = [
   "volume.loss-ended",
   "job.progress",
   "job.ended",
-  "volume.job-progress",
-  "volume.job-ended",
 ];
 
 export const SIMULATED_WITH_PROMISES: readonly ControlMethod[] = [
@@ -28,8 +26,6 @@ export const SIMULATED_WITH_PROMISES: readonly ControlMethod[] = [
   "update.progress",
   "stack.move",
   "stack.backup",
-  "stack.job-progress",
-  "stack.job-ended",
   "stack.restore",
   "update.roll-back",
 ];

@@ -146,9 +146,10 @@ export const VOLUME_COMMANDS: Readonly<Record<string, Step>> = {
     weight: 10,
     methods: ["job.cancel"],
     run(world) {
-      const busy = world.all("volume").filter(({ Job, Reserved }) => Job ?? Reserved);
-      const { ID: name, Job, Reserved } = world.pick(busy);
-      return world.call("job.cancel", { name, job: (Job ?? Reserved)!.ID });
+      const { ID: name, Reserved } = world.pick(
+        world.all("volume").filter(({ Reserved }) => Reserved),
+      );
+      return world.call("job.cancel", { name, job: Reserved!.ID });
     },
   },
 };

@@ -54,7 +54,7 @@ export const JOBS: Readonly<Record<string, Job>> = {
     start: (person, { name }) => person.stack(name, "backup"),
   },
   "restore": {
-    methods: ["stack.restore", "stack.job-progress", "stack.job-ended"],
+    methods: ["stack.restore"],
     pauseMs: RETURN_MS,
     async start(person, app) {
       const { world } = person;

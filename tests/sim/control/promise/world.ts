@@ -57,10 +57,10 @@ export class World implements Surroundings {
 
   get hasJob(): boolean {
     const { truth } = this.managers;
-    return [...truth.all("update"), ...truth.all("backup")].some(({ Job }) => Job) ||
+    return [...truth.all("update")].some(({ Job }) => Job) ||
       truth.count("job") > 0 ||
       [...truth.all("deployment")].some(({ Result }) => Result === "deploying") ||
-      [...truth.all("volume")].some(({ Move, Job, Reserved }) => Move || Job || Reserved);
+      [...truth.all("volume")].some(({ Move, Reserved }) => Move || Reserved);
   }
 
   fail(sentence: string): void {

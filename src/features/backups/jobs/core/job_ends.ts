@@ -9,8 +9,8 @@ import type { View } from "@/src/model/view.ts";
 import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
 import { dataAmong, type DataJob, isOfStack } from "../../records/model/data_job.ts";
 import { sentence } from "./job_records.ts";
-import { recordInStack } from "./stack_job_results.ts";
 import { recordInVolumes } from "./volume_job_results.ts";
+import { abandonStackJob, endStackJob } from "./stack_job_ends.ts";
 
 /** The result of a stack's job belongs to the stack. Any other result belongs to each volume. */
 export function endJob(context: ControlContext, end: ControlArgs<"job.ended">): null {
@@ -27,7 +27,7 @@ export function endJob(context: ControlContext, end: ControlArgs<"job.ended">): 
     ...(problem !== undefined && { Problem: sentence(problem) }),
     ...(reported.Note !== undefined && { Note: sentence(reported.Note) }),
   };
-  if (isOfStack(job)) recordInStack(context, job, { ...end, parts, result });
+  if (isOfStack(job)) endStackJob(context, job, { ...end, parts, result });
   else recordInVolumes(tx, job, result, end.isUnread);
   return null;
 }
@@ -52,5 +52,8 @@ function hasVanishedSince(view: View, { Name, NodeID }: StackPart, time: string)
 
 /** Drops the jobs of a cluster that has come from a backup, because they may have ended since. */
 export function dropJobRecords(tx: Transaction): void {
-  for (const job of [...tx.all("job")]) tx.remove("job", job.ID);
+  for (const job of [...tx.all("job")]) {
+    tx.remove("job", job.ID);
+    if (isOfStack(job)) abandonStackJob(tx, job);
+  }
 }

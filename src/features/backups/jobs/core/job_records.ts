@@ -51,6 +51,7 @@ export function storeJob(tx: Transaction, job: DataJob, stopped: readonly DataOn
     StartedAt,
     ...(Stack !== undefined && { Stack }),
     ...(Phase === "wait" && { Waits: true }),
+    ...(job.Problem !== undefined && { IsStuck: true }),
   };
   reserve(tx, reservation, { parts: Parts, stopped, restores: Kind === "restore" });
 }

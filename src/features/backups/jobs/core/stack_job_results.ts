@@ -10,33 +10,11 @@ import { withBackupResult } from "../../records/core/backup_results.ts";
 import { putStackBackups } from "../../records/core/stack_records.ts";
 import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
 import { isProjectPart } from "../../records/model/project_parts.ts";
-import { awaitsProjectFile, endWaitForFile } from "./restored_files.ts";
 import { saveVolume } from "@/src/core/control/volume_places.ts";
-import { withRestoredData } from "./restored_data.ts";
+import { awaitsProjectFile, endWaitForFile, withRestoredData } from "./restored_data.ts";
 import { namesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import type { StackJob } from "../../records/model/data_job.ts";
 import { volumeToFill } from "./job_records.ts";
-import type { ControlArgs } from "@/src/core/control/methods.ts";
-import { release } from "@/src/features/volumes/jobs/core/reservations.ts";
-
-type StackJobEnd = ControlArgs<"job.ended"> & {
-  readonly result: StackResult;
-  readonly parts: readonly StackPart[];
-};
-
-/** Also ends the reservations. */
-export function recordInStack(context: ControlContext, job: StackJob, end: StackJobEnd): void {
-  const { tx } = context;
-  const result: StackResult = {
-    ...end.result,
-    Names: namesOf(end.parts),
-    ...(job.LeftOut?.length && { LeftOut: job.LeftOut }),
-  };
-  const finished = result.Problem === undefined ? end.parts : [];
-  for (const part of finished) recordPart(context, job, part, result.At);
-  release(tx, job.ID);
-  recordBackup(tx, job.Stack, result, end.parts);
-}
 
 /** Records in the volume's own record that the job has saved or restored this part. */
 export function recordPart(
@@ -78,7 +56,7 @@ function recallBackup(tx: Transaction, Stack: string, name: string, NodeID: stri
 }
 
 /** Only a backup with all of its parts becomes the stack's `GoodBackup`. */
-function recordBackup(
+export function recordBackup(
   tx: Transaction,
   stack: string,
   result: StackResult,

@@ -7,6 +7,8 @@ import { namesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import { withBackupResult } from "../../records/core/backup_results.ts";
 import type { DataJob } from "../../records/model/data_job.ts";
 import type { StackResult } from "../../records/model/stack_backup.ts";
+import { awaitsProjectFile, endWaitForFile, withRestoredData } from "./restored_data.ts";
+import { saveVolume } from "@/src/core/control/volume_places.ts";
 
 /**
  * Also ends the reservations.
@@ -38,13 +40,29 @@ export function recordInVolumes(
       ...(BackupsStay && { Reason: "snapshots-stay" }),
       ...(isUnread && { Reason: "unread" }),
     };
-    storeResult(tx, job, released(volume, job.ID), result);
+    const idle = released(volume, job.ID);
+    if (job.Kind === "backup") tx.update("volume", withBackupResult(tx, idle, result));
+    else if (job.Kind === "check") tx.update("volume", { ...idle, LastCheck: result });
+    else recordRestore(tx, idle, result, part.Slots);
   }
 }
 
-function storeResult(tx: Transaction, job: DataJob, volume: Volume, result: JobResult): void {
-  if (job.Kind === "backup") tx.update("volume", withBackupResult(tx, volume, result));
-  else tx.update("volume", { ...volume, LastCheck: result });
+/** @param slots the replicas that use the restored data from now on */
+function recordRestore(
+  tx: Transaction,
+  volume: Volume,
+  result: JobResult,
+  slots: readonly string[],
+): void {
+  const withResult: Volume = { ...volume, LastRestore: result };
+  if (result.Problem !== undefined) {
+    tx.update("volume", withResult);
+  } else if (awaitsProjectFile(withResult)) {
+    // The command line still reads the result. The stack's next backup removes the record.
+    endWaitForFile(tx, withResult, result.NodeID);
+  } else {
+    saveVolume(tx, withRestoredData(tx, volume, result, slots));
+  }
 }
 
 function failMissingPart(

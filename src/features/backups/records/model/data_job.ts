@@ -29,7 +29,13 @@ export const jobFields = {
    * the job. `start`: all data of a stack is restored, and only its services are missing.
    */
   Phase: oneOf(["wait", "run", "stop", "start"]),
-  Parts: list(JobPart),
+  Parts: list(obj({
+    ...JobPart.entries,
+    /** In a restore of single volumes: the folder's path in its source, if it has moved since. */
+    SavedAs: opt(str),
+    /** In such a restore, set instead of `Snapshot`: when the node set the wanted data aside. */
+    Time: opt(str),
+  })),
   Scheduled: opt(bool),
   /** The names that a stack's backup leaves out. */
   LeftOut: opt(list(str)),
@@ -90,8 +96,6 @@ export const isOfStack = (job: DataJob): job is StackJob => job.Stack !== undefi
 
 /** A stack has at most one job of its own. The jobs of its single volumes do not count. */
 export function jobOfStack(view: View, stack: string): StackJob | undefined {
-  const restore = view.get("backup", stack)?.Job;
-  if (restore) return { ...restore, Stack: stack };
   const jobs: DataJob[] = [...view.all("job")];
   return jobs.filter(isOfStack).find((job) => job.Stack === stack);
 }
@@ -100,3 +104,7 @@ export function jobOfStack(view: View, stack: string): StackJob | undefined {
 export function dataAmong<Part extends StackPart>(job: DataJob, parts: readonly Part[]): Part[] {
   return isOfStack(job) ? dataParts(parts) : [...parts];
 }
+
+/** Whether the job is a restore that keeps the tasks of all its parts stopped. */
+export const stopsAllTasks = (job: DataJob | undefined): boolean =>
+  job?.Replacing || (job?.Kind === "restore" && job.Phase === "stop");

@@ -19,7 +19,7 @@ import { backupNotes } from "./recovery_notes.ts";
 import { withReaders } from "./lost_project_files.ts";
 import { MAX_NAMES } from "../../jobs/core/job_checks.ts";
 
-/** The records of a job's parts each list all its names, and must fit in one entry of the Raft log. */
+/** The results of a job's parts each list all its names, and must fit in one entry of the Raft log. */
 const MAX_LISTED_CHARS = 250_000;
 
 /**

@@ -10,28 +10,25 @@ import type { Volume } from "@/src/model/data/volume.ts";
 const mayUseRepository = (volume: Volume): boolean => !volume.Move && !!reservationOf(volume);
 
 export const hasRepositoryJob = (view: View): boolean =>
-  view.count("job") > 0 || [...view.all("volume")].some(mayUseRepository) ||
-  [...view.all("backup")].some(({ Job }) => Job);
+  view.count("job") > 0 || [...view.all("volume")].some(mayUseRepository);
 
 /** Whether the changed record has a job that may use the repository. */
 export function hasJob(change: Applied): boolean {
   if (change.table === "job") return change.op !== "remove";
-  if (change.table === "backup") return change.object.Job !== undefined;
   return change.table === "volume" && mayUseRepository(change.object);
 }
 
 /** Whether a job that may use the repository has just ended. */
 export function endsJob(change: Applied): boolean {
   if (change.table === "job") return change.op === "remove";
-  if (change.table === "backup") return Boolean(change.previous?.Job) && !change.object.Job;
   if (change.table !== "volume" || !change.previous) return false;
   return mayUseRepository(change.previous) && !mayUseRepository(change.object);
 }
 
 /** Whether a restore that was replacing a stack's data has ended. */
 export function endsStackRestore(change: Applied): boolean {
-  if (change.table !== "backup") return false;
-  return Boolean(change.previous?.Job?.Replacing) && !change.object.Job;
+  if (change.table !== "job" || change.op !== "remove") return false;
+  return change.object.Stack !== undefined && Boolean(change.object.Replacing);
 }
 
 /** Whether the cluster has got another repository, or its repository another key. */

@@ -14,6 +14,8 @@ import {
   VolumeWork,
 } from "@/src/features/volumes/jobs/volume_work.leader.ts";
 import { OWN_LEVELS } from "@/src/model/upgrade/format.ts";
+import { storeJob } from "../../jobs/core/job_records.ts";
+import type { DataJob } from "../../records/model/data_job.ts";
 
 const PASSWORD = "the person's password";
 const MINUTE_MS = 60_000;
@@ -90,22 +92,23 @@ Deno.test("changes are saved at most every five minutes, and at once for a volum
 
 Deno.test("the state is not saved while a restore has removed services, unless that is stuck", async () => {
   const { cluster, saved, pass } = world();
-  const Job = {
-    ...{ ID: "job", Kind: "restore", StartedAt: "", Author: "", Phase: "stop" },
-    ...{ Parts: [], Replacing: true },
-  } as const;
-  const put = (more: object) =>
-    cluster.write((tx) => {
-      const { Job: _, ...old } = tx.get("backup", "shop")!;
-      tx.update("backup", { ...old, ...more });
-    });
-  cluster.write((tx) => tx.create("backup", { ID: "shop", Job } as never));
+  const job: DataJob = {
+    ID: "job",
+    Kind: "restore",
+    Stack: "shop",
+    StartedAt: "",
+    Author: "",
+    Phase: "stop",
+    Parts: [],
+    Replacing: true,
+  };
+  cluster.write((tx) => storeJob(tx, job));
   await pass(10);
   assert.equal(saved.length, 0);
-  put({ Job: { ...Job, Problem: "no room" } });
+  cluster.write((tx) => storeJob(tx, { ...job, Problem: "no room" }));
   await pass(1);
   assert.equal(saved.length, 1);
-  put({});
+  cluster.write((tx) => tx.remove("job", job.ID));
   await pass(1);
   assert.equal(saved.length, 2);
 });
@@ -140,8 +143,8 @@ Deno.test("the old password's keys go only after a state with the new password",
 Deno.test("old keys that a running job has kept go when the job ends", async () => {
   const { cluster, saved, pass } = world();
   await pass(1);
-  const Job = { ID: "job", Kind: "backup", NodeID: "n1", Phase: "run", StartedAt: "" };
-  cluster.write((tx) => tx.create("volume", { ID: "db", Places: [], Copies: [], Job } as never));
+  const job = { ID: "job", Kind: "backup", Phase: "run", StartedAt: "", Author: "" } as const;
+  cluster.write((tx) => storeJob(tx, { ...job, Parts: [] }));
   const createdAt = clusterOf(cluster.store)!.BackupRepository!.CreatedAt;
   cluster.perform("repository.password", {
     ...{ createdAt, password: "new", ownKey: "p2", oldKeys: ["p1"] },
@@ -149,10 +152,7 @@ Deno.test("old keys that a running job has kept go when the job ends", async () 
   });
   await pass(2);
   assert.deepEqual(saved.slice(1), ["n1, new for nodes, new"]);
-  cluster.write((tx) => {
-    const { Job: _, ...volume } = tx.get("volume", "db")!;
-    tx.update("volume", volume);
-  });
+  cluster.write((tx) => tx.remove("job", job.ID));
   await pass(1);
   assert.equal(saved.at(-1), "old keys removed");
 });

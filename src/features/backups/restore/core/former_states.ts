@@ -2,8 +2,6 @@
 import { FleetError } from "@/src/base/errors.ts";
 import { isSameJson } from "@/src/base/same_json.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
-import type { ControlContext } from "@/src/core/control/context.ts";
-import type { ControlArgs } from "@/src/core/control/methods.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
 import type { FileKind } from "@/src/model/files/file_versions.ts";
@@ -11,7 +9,6 @@ import { timeMs } from "@/src/model/meta.ts";
 import type { View } from "@/src/model/view.ts";
 import { storedVersion } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import { servicesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
-import { progressStackJob, runningJob } from "../../jobs/core/stack_job_progress.ts";
 import {
   type FormerState,
   formerStateOf,
@@ -25,34 +22,21 @@ import { jobOfStack, type JobPart, type StackJob } from "../../records/model/dat
 /** How many of a stack's restores can be undone together with their version. */
 const MAX_FORMER_STATES = 10;
 
-/** Records a job's progress, and what the stack ran if a restore now begins to replace its data. */
-export function progressWithFormerState(
-  context: ControlContext,
-  progress: ControlArgs<"stack.job-progress">,
-): boolean {
-  const { tx } = context;
-  const job = runningJob(tx, progress.name, progress.id);
-  if (job && progress.job.Replacing && !job.Replacing) {
-    const { Version, Files, ...rest } = stateOf(tx, progress.name);
-    const State = {
-      ...rest,
-      Files: Files.map(({ Kind, Name, ID }) => ({ Kind, Name, ID })),
-      // The tasks have stopped, so only the job knows which of them had ended by themselves.
-      Past: job.Past ?? [],
-    };
-    keep(tx, job, { Stack: progress.name, State, StackVersion: Version?.Number });
-  }
-  return progressStackJob(context, progress);
+/** Records what the stack ran, when its restore begins to replace the data. */
+export function keepFormerState(tx: Transaction, job: StackJob): void {
+  const { Version, Files, ...rest } = stateOf(tx, job.Stack);
+  const State = {
+    ...rest,
+    Files: Files.map(({ Kind, Name, ID }) => ({ Kind, Name, ID })),
+    // The tasks have stopped, so only the job knows which of them had ended by themselves.
+    Past: job.Past ?? [],
+  };
+  keep(tx, job, { Stack: job.Stack, State, StackVersion: Version?.Number });
 }
 
 /** A restore that takes the place of a stuck one finds the services removed already. */
-export function inheritFormerState(
-  tx: Transaction,
-  Stack: string,
-  stuck: StackJob,
-  job: StackJob,
-): void {
-  const former = formerStateOf(tx, { Stack, Time: stuck.StartedAt });
+export function inheritFormerState(tx: Transaction, stuck: StackJob, job: StackJob): void {
+  const former = formerStateOf(tx, { Stack: job.Stack, Time: stuck.StartedAt });
   if (former) keep(tx, job, former);
 }
 

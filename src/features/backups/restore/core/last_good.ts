@@ -10,7 +10,7 @@ import type { View } from "@/src/model/view.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
 import { lossText, unusual } from "../../records/model/losses.ts";
 import { backupIdOf, isOfSameData, lacks, type Snapshot } from "../../records/model/snapshot.ts";
-import { awaitsProjectFile } from "../../jobs/core/restored_files.ts";
+import { awaitsProjectFile } from "../../jobs/core/restored_data.ts";
 
 /** The most writes that are given up for lost files. It spans two weekly backups. */
 const MAX_WAY_BACK_MS = 8 * 24 * 3_600_000;

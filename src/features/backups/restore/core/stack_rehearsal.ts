@@ -26,7 +26,7 @@ import { rehearsal } from "@/src/features/volumes/jobs/core/rehearsal.ts";
 import { dataParts, isProjectPart } from "../../records/model/project_parts.ts";
 import { deployersReachHosts } from "@/src/core/access/host_access.ts";
 import { convertRecord } from "../../records/core/old_records.ts";
-import type { JobPart } from "../../records/model/data_job.ts";
+import { jobOfStack, type JobPart } from "../../records/model/data_job.ts";
 
 interface StackRestoreRequest {
   readonly name: string;
@@ -150,12 +150,10 @@ export function rehearseServices(
  * a stuck one. A job marks its services with a `Hold`, which would refuse the rehearsed changes.
  */
 function dropEarlierJob(view: View, tx: ControlContext["tx"], stack: string): void {
-  const record = tx.get("backup", stack);
-  if (!record) return;
-  if (record.Job) {
-    for (const { Hold, ...withoutHold } of servicesOf(view, stack)) {
-      if (Hold) tx.update("service", withoutHold);
-    }
+  const job = jobOfStack(tx, stack);
+  if (!job) return;
+  for (const { Hold, ...withoutHold } of servicesOf(view, stack)) {
+    if (Hold) tx.update("service", withoutHold);
   }
-  tx.remove("backup", stack);
+  tx.remove("job", job.ID);
 }

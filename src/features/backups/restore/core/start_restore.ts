@@ -1,11 +1,9 @@
 /**
- * Starts the restore of one or more parts on one node, by storing the job in their records; the
+ * Starts the restore of one or more parts on one node, by storing its job; the
  * leader then carries it out.
  */
 import { FleetError } from "@/src/base/errors.ts";
-import type { Volume } from "@/src/model/data/volume.ts";
 import type { RestorePart } from "../../records/model/snapshot.ts";
-import type { VolumeJob } from "@/src/model/data/volume_backup.ts";
 import {
   checkedSnapshot,
   checkedTime,
@@ -20,8 +18,9 @@ import { noRepository } from "../../repository/core/repository_access.ts";
 import { checkIdle } from "@/src/core/data/jobs/reservation.ts";
 import { workingNode } from "@/src/features/volumes/jobs/core/job_checks.ts";
 import { otherVersionRefusal } from "./former_states.ts";
-import { type NewJob, volumeToFill } from "../../jobs/core/job_records.ts";
+import { type NewJob, storeJob, volumeToFill } from "../../jobs/core/job_records.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
+import { type DataJob, isOfStack } from "../../records/model/data_job.ts";
 
 /**
  * Restores from snapshots. If no part names a snapshot, it restores set-aside data: old data that
@@ -41,33 +40,33 @@ export function startRestore(
   if (!isAside && !findCluster(tx).BackupRepository) throw noRepository();
   const needsRestic = !isAside;
   const node = workingNode(tx, NodeID, needsRestic);
-  const volumes = names.map((name) => volumeToFill(context, name));
-  const followsStuckRestore = volumes.some((volume) => replacesStuckRestore(volume, Parts));
-  for (const [i, { Name: name, Snapshot, SavedAs, Time, Slots }] of Parts.entries()) {
-    const volume = volumes[i]!;
-    const { Job: _job, ...idle } = volume;
-    checkIdle(replacesStuckRestore(volume, Parts) ? idle : volume);
-    checkNoFailover(tx, idle);
+  const stuck = [...tx.all("job")].filter((other) => isStuckWithin(other, Parts));
+  for (const { Name: name, SavedAs, Time, Slots } of Parts) {
+    const volume = volumeToFill(context, name);
+    if (!stuck.some(({ ID }) => ID === volume.Reserved?.ID)) checkIdle(volume);
+    checkNoFailover(tx, volume);
     const refusal = isAside && otherVersionRefusal(tx, { name: SavedAs ?? name, time: Time });
     if (refusal) throw refusal;
     // This throws if another replica needs the data that the restore would replace.
     checkNobodyElse(tx, { name, slots: Slots }, node);
-    const Job: VolumeJob = {
-      ID: job.ID,
-      Kind: job.Kind,
-      StartedAt: job.StartedAt,
-      Phase: "wait",
+  }
+  const sorted = Parts.toSorted((a, b) => a.Name < b.Name ? -1 : 1);
+  const restore: DataJob = {
+    ...job,
+    Parts: sorted.map(({ Name, Slots, Snapshot, SavedAs, Time }) => ({
+      Name,
       NodeID,
       Slots,
-      ...(names.length > 1 && { Names: names.toSorted() }),
-      ...(isAside ? { Aside: checkedTime(Time) } : { Snapshot: checkedSnapshot(Snapshot) }),
+      ...(isAside ? { Time: checkedTime(Time) } : { Snapshot: checkedSnapshot(Snapshot) }),
       ...(SavedAs && { SavedAs }),
-      ...(request.overwrite && { Overwrite: true }),
-      // The data may be half replaced already, so its tasks stay stopped from the start.
-      ...(followsStuckRestore ? { Phase: "stop", Replacing: true } : {}),
-    };
-    tx.update("volume", { ...idle, Job });
-  }
+    })),
+    ...(request.overwrite && { Overwrite: true }),
+  };
+  if (stuck.length === 0) return storeJob(tx, restore);
+  for (const { ID } of stuck) tx.remove("job", ID);
+  // The data may be half replaced already, so its tasks stay stopped from the start.
+  const { StoppedAt = job.StartedAt } = stuck[0]!;
+  storeJob(tx, { ...restore, Phase: "stop", Replacing: true, StoppedAt }, restore.Parts);
 }
 
 /** Returns the names of the parts. @throws FleetError invalid */
@@ -84,12 +83,13 @@ function checkedNames(parts: readonly RestorePart[], requestedName: string): str
 }
 
 /**
- * Whether an earlier restore of the volume is stuck after it began to replace data, and the new
- * restore's `parts` cover all its volumes and slots.
+ * Whether the job is a restore of single volumes that is stuck after it began to replace data, and
+ * the new restore's `parts` cover all its volumes and slots.
  */
-function replacesStuckRestore({ ID, Job }: Volume, parts: readonly RestorePart[]): boolean {
-  if (!Job?.Replacing || Job.Problem === undefined) return false;
-  const { Slots: newSlots } = parts.find(({ Name }) => Name === ID)!;
-  return (Job.Slots ?? []).every((slot) => newSlots.includes(slot)) &&
-    (Job.Names ?? []).every((name) => parts.some(({ Name }) => Name === name));
+function isStuckWithin(job: DataJob, parts: readonly RestorePart[]): boolean {
+  if (isOfStack(job) || !job.Replacing || job.Problem === undefined) return false;
+  return job.Parts.every((old) => {
+    const part = parts.find(({ Name }) => Name === old.Name);
+    return part !== undefined && old.Slots.every((slot) => part.Slots.includes(slot));
+  });
 }

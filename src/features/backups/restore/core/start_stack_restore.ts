@@ -1,17 +1,16 @@
 /** Starts the restore of a whole stack: checks the request, stores the job and reserves its volumes. */
 import type { Asker, ControlContext } from "@/src/core/control/context.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
-import { timeText } from "@/src/model/meta.ts";
 import { namesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import { checkNoFailover, checkParts } from "../../jobs/core/job_checks.ts";
 import { checkIdle } from "@/src/core/data/jobs/reservation.ts";
 import { checkStackFree } from "@/src/core/control/jobs.ts";
 import { release } from "@/src/features/volumes/jobs/core/reservations.ts";
-import { putStackBackups, restorerOf, storeStackJob } from "../../records/core/stack_records.ts";
+import { restorerOf } from "../../records/core/stack_records.ts";
 import { unrestoredField } from "../../records/model/unrestored.ts";
 import { inheritFormerState } from "./former_states.ts";
 import { jobOfStack, type StackJob } from "../../records/model/data_job.ts";
-import { volumeToFill } from "../../jobs/core/job_records.ts";
+import { newJob, storeJob, volumeToFill } from "../../jobs/core/job_records.ts";
 
 /**
  * Starts a restore. It can take the place of a stuck restore, which is one with a `Problem`. That
@@ -24,11 +23,11 @@ export function startStackRestore(
   request: ControlArgs<"stack.restore">,
   asker?: Asker,
 ): { id: string } {
-  const { tx, nowMs } = context;
+  const { tx } = context;
   const { name, backup: Backup, aside: Aside, parts: Parts, plain, overwrite, guessedPast } =
     request;
   const previous = jobOfStack(tx, name);
-  if (previous?.Problem !== undefined) dropStuckRestore(context, name, previous);
+  if (previous?.Problem !== undefined) dropStuckRestore(context, previous);
   // This throws if the previous job still runs. So from here on, `previous` is a stuck restore.
   checkStackFree(tx, name, "restore");
   checkParts(tx, name, Parts);
@@ -38,34 +37,30 @@ export function startStackRestore(
     checkNoFailover(tx, volume);
   }
   const job: StackJob = {
-    ID: context.newId(),
-    Kind: "restore",
+    ...newJob(context, "restore", asker),
     Stack: name,
-    StartedAt: timeText(nowMs),
-    Phase: "wait",
-    Author: asker?.actor ?? "",
     Parts,
     ...(Backup !== undefined && { Backup }),
     ...(Aside !== undefined && { Aside }),
     ...(request.backupAt && { BackupAt: request.backupAt }),
     ...(request.moved?.length && { Moved: request.moved }),
     ...unrestoredField(request.unrestored ?? []),
-    // `StackJob` explains these fields. `Past` and `GuessedPast` say what the tasks were doing.
+    // `jobFields` explains these fields. `Past` and `GuessedPast` say what the tasks were doing.
     ...(plain && { Plain: plain }),
     ...(overwrite && { Overwrite: true }),
     ...(guessedPast && { GuessedPast: guessedPast }),
     ...(previous?.Past && { Past: previous.Past }),
     ...(previous && { Replacing: true, StoppedAt: previous.StoppedAt ?? previous.StartedAt }),
   };
-  if (previous) inheritFormerState(tx, name, previous, job);
+  if (previous) inheritFormerState(tx, previous, job);
   const partsWithoutTasks = previous ? Parts : [];
-  storeStackJob(tx, name, job, partsWithoutTasks);
+  storeJob(tx, job, partsWithoutTasks);
   return { id: job.ID };
 }
 
-function dropStuckRestore(context: ControlContext, stack: string, job: StackJob): void {
+function dropStuckRestore(context: ControlContext, job: StackJob): void {
   const { tx } = context;
   release(tx, job.ID);
-  putStackBackups(tx, stack, { Job: undefined });
-  restorerOf(tx).takeDown(context, stack);
+  tx.remove("job", job.ID);
+  restorerOf(tx).takeDown(context, job.Stack);
 }

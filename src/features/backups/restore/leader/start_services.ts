@@ -3,7 +3,6 @@
  * that the backup has saved: the project's files, the networks, secrets and configs, and then the
  * services.
  */
-import { timeMs } from "@/src/model/meta.ts";
 import { withPlainVolumes } from "@/src/model/data/plain_volumes.ts";
 import { versionInUse } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import type { Source } from "@/src/features/stacks/records/model/stack.ts";
@@ -22,14 +21,15 @@ import { isProjectPart } from "../../records/model/project_parts.ts";
 import { withRestoredOriginals } from "../core/project_parts.ts";
 import { namesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import type { StackJob } from "../../records/model/data_job.ts";
+import type { ControlArgs } from "@/src/core/control/methods.ts";
 
-/** Brings back all but the data. One write then creates the services and ends the job. */
-export async function startServices(
+/** Brings back all but the data. Returns the arguments with which the job's end creates the services. */
+export async function prepareServices(
   run: JobRun,
-  name: string,
   job: StackJob,
   record: StackRecord,
-): Promise<void> {
+): Promise<Omit<ControlArgs<"job.ended">, "id">> {
+  const name = job.Stack;
   const { store, perform } = run;
   const state = record.State;
   const blanks = record.Blanks ?? [];
@@ -42,7 +42,7 @@ export async function startServices(
     job.Plain ? withPlainVolumes(spec, job.Plain[spec.Name!] ?? []) : spec
   );
   const version = versionToAdd(run, name, job, state, project);
-  const result = resultOf(run, job, project);
+  const result = resultOf(job, project);
   // For each service, the project's files that it mounts, and which of them have just come back.
   const written = withRestoredOriginals(state, job.Parts, project.written ?? {});
   // The "revival" is all that the leader needs to create the services again. Its `data` names the
@@ -56,7 +56,7 @@ export async function startServices(
     protections: state.Protections ?? [],
     ...(version && { version }),
   };
-  await perform("stack.job-ended", { name, id: job.ID, result, revival, blanks });
+  return { result, revival, blanks };
 }
 
 /** Asks the nodes whether they still have this data, because nobody may have noticed its loss. */
@@ -123,13 +123,12 @@ function versionToAdd(
   };
 }
 
-function resultOf({ clock }: JobRun, job: StackJob, { note }: ReturnedProject) {
+/** The job has the notes on the data, which an earlier leader may have replaced. */
+function resultOf(job: StackJob, { note }: ReturnedProject) {
   return {
-    Bytes: job.Bytes ?? 0,
     ...(job.Note && { Note: job.Note }),
     ...(job.Unrestored && { Unrestored: job.Unrestored }),
     ...(note && { ProjectNote: storedSentence(note) }),
-    PauseMs: Math.max(0, clock.now() - timeMs(job.StoppedAt)),
   };
 }
 

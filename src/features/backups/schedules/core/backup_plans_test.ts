@@ -9,7 +9,6 @@ import type { ControlContext } from "@/src/core/control/context.ts";
 import { setRepository } from "../../repository/core/repositories.ts";
 import { planBackups } from "./backup_plans.ts";
 import { doubtVolumes } from "../../recovery/core/doubt_volumes.ts";
-import { endVolumeRestore, progressJob } from "../../jobs/core/volume_job_ends.ts";
 import { endJob } from "../../jobs/core/job_ends.ts";
 import { jobIdOfVolume } from "../../jobs/core/running_jobs.ts";
 import { startJob } from "../../core/volume_jobs.ts";
@@ -17,6 +16,7 @@ import { endMove } from "@/src/features/volumes/moves/core/move_ends.ts";
 import { reportVolumes } from "@/src/features/volumes/inventory/core/volume_reports.ts";
 import { dropJobs } from "@/src/features/volumes/jobs/core/drop_jobs.ts";
 import { OWN_LEVELS } from "@/src/model/upgrade/format.ts";
+import { methods } from "../../core/methods.ts";
 
 const REPOSITORY = { url: "/backup", password: "a long password", env: {} };
 const HOUR_MS = 3_600_000;
@@ -124,7 +124,7 @@ Deno.test("a restore sets aside the copy on its node, and keeps other copies apa
   tx.create("node", { ...tx.get("node", "node2")!, ID: "node3", Description: {} });
   tx.update("volume", { ...volume(), Copies: [copy("node2"), copy("node3")] });
   const { id } = startJob(context, restoreOf("db_data"));
-  endVolumeRestore(context, { name: "db_data", id, result: {} });
+  endJob(context, { id, result: {} });
   assert.deepEqual(volume().Copies, [{ ...copy("node3"), From: "node3" }]);
 });
 
@@ -238,8 +238,9 @@ Deno.test("after a restore, the service's tasks use the restored data", () => {
   const begin = (name: string) => startJob(context, restoreOf(name));
   const { id } = begin("db_data");
   assert.throws(() => begin("db_data"), /a restore of db_data runs already/);
-  assert.ok(progressJob(context, { name: "db_data", id, job: { Phase: "stop" } }));
-  endVolumeRestore(context, { name: "db_data", id, result: {} });
+  methods["job.progress"](context, { id, change: { Phase: "stop" } });
+  assert.deepEqual(volume().Reserved?.Stops, ["node2"]);
+  endJob(context, { id, result: {} });
   const [old, restored] = volume().Places;
   assert.deepEqual([old!.NodeID, restored!.NodeID], ["node1", "node2"]);
   assert.deepEqual(restored!.Users?.map(({ Slot }) => Slot), ["db.1"]);

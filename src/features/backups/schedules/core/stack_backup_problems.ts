@@ -49,17 +49,18 @@ export function* stackProblems(view: View, nowMs: number): Iterable<Check> {
 const subjectOf = (stack: string) => ({ Subject: `stack ${stack}`, Page: `#/stack/${stack}` });
 
 function* stuckRestores(view: View): Iterable<Problem> {
-  for (const { ID: stack, Job } of view.all("backup")) {
-    if (Job?.Problem === undefined) continue;
+  for (const job of view.all("job")) {
+    const stack = job.Stack;
+    if (stack === undefined || job.Problem === undefined) continue;
     yield {
       ...subjectOf(stack),
       Kind: "stack-restore",
       Severity: "error",
       Title: "A restore is stuck",
-      Sentence: `its services stay stopped until its restore has ended: ${Job.Problem}`,
-      WayOut: Job.Aside === undefined
-        ? `fleet stack restore --backup ${Job.Backup} ${stack}`
-        : `fleet volume restore ${shellWord(`${Job.Parts[0]!.Name}@${Job.Aside}`)}`,
+      Sentence: `its services stay stopped until its restore has ended: ${job.Problem}`,
+      WayOut: job.Aside === undefined
+        ? `fleet stack restore --backup ${job.Backup} ${stack}`
+        : `fleet volume restore ${shellWord(`${job.Parts[0]!.Name}@${job.Aside}`)}`,
       Actions: [action("Restore…", `#/stack/${stack}/restore`)],
     };
   }

@@ -16,7 +16,7 @@ interface Claim {
 
 const withoutReservation = ({ Job: _, Reserved: __, ...volume }: Volume): Volume => volume;
 
-/** Marks the volumes of all parts. This replaces an earlier mark, in `Reserved` or in `Job`. */
+/** Marks the volumes of all parts. This replaces an earlier mark, also an unconverted job. */
 export function reserve(
   tx: Transaction,
   job: Omit<JobReservation, "NodeID" | "Stops" | "Slots">,

@@ -1,63 +1,30 @@
-/**
- * Runs the job of `fleet stack restore` on the leader. The stack's services are stopped for the
- * replacement, and then removed before those of the backup are created. So no task meets data of
- * another version, and no update can roll back to one.
- */
+/** Gets what a stack's restore needs besides the data: the backup's record, and its images. */
 import { clusterImage } from "@/src/model/images/cluster_image.ts";
 import { withoutDigest } from "@/src/model/images/image_digest.ts";
 import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
-import type { ControlArgs } from "@/src/core/control/methods.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { findFormerState, recordOfFormerState } from "../core/former_states.ts";
 import { movedRecord } from "../core/moved_record.ts";
 import { imagePull } from "@/src/features/updates/job/model/image_pull.ts";
 import { UPDATE_CALLS } from "@/src/features/updates/job/model/update_calls.ts";
 import { nodesForBackups, repositoryAccess } from "../../repository/core/repository_access.ts";
-import { BACKUP_CALLS } from "../../repository/model/backup_calls.ts";
+import { BACKUP_CALLS, STATE_CALLS } from "../../repository/model/backup_calls.ts";
 import { callWithRetries, onAllNodes } from "@/src/features/volumes/jobs/job_link.calls.ts";
 import { recordFrom, type StackRecord } from "../../records/model/stack_backup.ts";
 import { clusterOf, type View } from "@/src/model/view.ts";
 import type { JobRun } from "../../jobs/job_run.leader.ts";
-import { restoreImage } from "./restore_images.ts";
-import { restoreParts } from "./restore_data.ts";
-import { startServices } from "./start_services.ts";
 import { mayCall } from "@/src/model/upgrade/gate.ts";
 import { recordOfJob } from "../../records/core/old_records.ts";
-import { jobOfStack, type StackJob } from "../../records/model/data_job.ts";
+import type { StackJob } from "../../records/model/data_job.ts";
+import { restoreSavedImage } from "@/src/features/images/restore_image.calls.ts";
+import type { SavedImage } from "@/src/features/images/model/rescued_image.ts";
+import { imageId } from "../../repository/model/restic_ids.ts";
 
-/** @throws FleetError if the restore failed before it has changed anything */
-export function restoreStack(run: JobRun, name: string, job: StackJob): Promise<void> {
-  const readJob = () => jobOfStack(run.store, name);
-  const storeProgress = (change: ControlArgs<"stack.job-progress">["job"]) =>
-    run.perform("stack.job-progress", { name, id: job.ID, job: change });
-  let record: StackRecord | undefined;
-  return restoreParts(run, {
-    id: job.ID,
-    parts: job.Parts.map((part) => ({ ...part, Time: job.Aside })),
-    readJob,
-    storeProgress,
-    async prepare() {
-      record ??= await recordToRestore(run, name, job);
-      const hasFetchedData = readJob()?.Bytes !== undefined;
-      if (hasFetchedData) return;
-      await bringImages(run, repositoryNode(run.store, job), record);
-    },
-    async finish(result) {
-      // Storing the phase `start` removes the present services.
-      if (readJob()?.Phase !== "start") await storeProgress({ ...result, Phase: "start" });
-      const current = readJob();
-      const hasEnded = current?.ID !== job.ID;
-      if (hasEnded) return;
-      // Each attempt runs `prepare` first, so the record has been read.
-      await startServices(run, name, { ...result, ...current }, record!);
-    },
-  });
-}
-
-async function recordToRestore(run: JobRun, name: string, job: StackJob): Promise<StackRecord> {
+/** The record with today's paths. For an undo, it is what the stack ran before its restore. */
+export async function recordToRestore(run: JobRun, job: StackJob): Promise<StackRecord> {
   const saved = job.Aside === undefined
     ? await readRecord(run, job)
-    : formerRecord(run, name, job.Aside);
+    : formerRecord(run, job.Stack, job.Aside);
   return recordOfJob(run.store, movedRecord(run.store, saved, job.Moved), job);
 }
 
@@ -84,7 +51,8 @@ function readRecord(run: JobRun, job: StackJob): Promise<StackRecord> {
 }
 
 /** Restores the images that the backup contains, and pulls the others. */
-async function bringImages(run: JobRun, nodeId: string, record: StackRecord): Promise<void> {
+export async function bringImages(run: JobRun, job: StackJob, record: StackRecord): Promise<void> {
+  const nodeId = repositoryNode(run.store, job);
   const restored = new Set<string | undefined>();
   for (const saved of record.Images ?? []) {
     try {
@@ -140,4 +108,21 @@ async function pullImage(run: JobRun, spec: ServiceSpec): Promise<void> {
       `${spec.Name} cannot get its image of then, so nothing was changed; to restore without it, run fleet down first: ${cause}`,
     );
   }
+}
+
+/** @throws FleetError if neither the cluster nor the repository has the whole image */
+function restoreImage(run: JobRun, nodeId: string, saved: SavedImage): Promise<void> {
+  return restoreSavedImage(run, saved, async () => {
+    await fetchFiles(run, nodeId, saved);
+    return nodeId;
+  });
+}
+
+async function fetchFiles(run: JobRun, nodeId: string, { Parts }: SavedImage): Promise<void> {
+  const request = { access: repositoryAccess(run.store), images: [imageId(Parts[0]!.Digest)] };
+  const call = STATE_CALLS["backup-images-fetch"];
+  const { files, problems } = await callWithRetries(run, nodeId, call, request);
+  const needed = Parts.flatMap((part) => [part, ...part.Blobs]);
+  if (needed.every(({ Digest }) => files.includes(Digest))) return;
+  throw new FleetError("not-found", problems[0] ?? "the repository no longer has it");
 }
