@@ -10,8 +10,8 @@ import {
 import { filesText, resultLines } from "@/src/features/backups/files/model/put_words.ts";
 import { confirm } from "../confirm.ts";
 import type { VerbContext } from "../verb.ts";
-import { backupLine, fetchListing, type FoundPath, listExactPath } from "./backup_files.ts";
 import { stackPath } from "./follow_data.ts";
+import { backupLine, fetchListing, type FoundPath, listExactPath } from "./backup_listing.ts";
 
 interface Flags {
   readonly to?: string | undefined;
