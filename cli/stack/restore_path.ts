@@ -1,14 +1,13 @@
 /** `fleet stack restore --path`: brings back files or folders, in their place or into a folder. */
 import { FleetError, kindOf } from "@/src/base/errors.ts";
 import { printableLine } from "@/src/base/printable.ts";
-import { absolutePath } from "@/src/core/stack/paths.ts";
-import {
-  type BackupListing,
-  type PathRestoreAnswer,
-  SQLITE_ENDINGS,
+import type {
+  BackupListing,
+  PathRestoreAnswer,
 } from "@/src/features/backups/files/model/backup_files.ts";
 import { filesText, resultLines } from "@/src/features/backups/files/model/put_words.ts";
 import { confirm } from "../confirm.ts";
+import { checkNameIsFree, downloading, targetFolder } from "../download.ts";
 import type { VerbContext } from "../verb.ts";
 import { stackPath } from "./follow_data.ts";
 import { backupLine, fetchListing, type FoundPath, listExactPath } from "./backup_listing.ts";
@@ -92,19 +91,10 @@ async function download(
   { to, dryRun }: { readonly to: string; readonly dryRun: boolean },
 ): Promise<void> {
   const { client, env, print } = context;
-  const folder = absolutePath(to, { folder: env.cwd(), home: env.variable("HOME") ?? "/root" });
+  const folder = targetFolder(context, to);
   const entries = Entry.Type === "folder" ? [Entry] : [Entry, ...Entries.slice(1)];
-  // SQLite would apply a log that is already there to the saved database, and so damage it.
-  const logs = Entry.Type === "folder" ? [] : SQLITE_ENDINGS.map((ending) => Entry.Name + ending);
-  for (const name of [Entry.Name, ...logs]) {
-    if (!await env.exists(`${folder}/${name}`)) continue;
-    const text = `${folder}/${name} exists: choose another folder for --to`;
-    throw new FleetError("conflict", printableLine(text));
-  }
-  // Ctrl-C must end the download in order, so that its unfinished files are deleted.
-  const stop = new AbortController();
-  const unlisten = env.onInterrupt(() => stop.abort(new FleetError("canceled", "interrupted")));
-  try {
+  await checkNameIsFree(context, folder, { name: Entry.Name, mayBeFile: Entry.Type !== "folder" });
+  await downloading(context, async (signal) => {
     for (const { Name, Path } of entries) {
       if (dryRun) {
         print(printableLine(`Would save ${Path} as ${folder}/${Name}`));
@@ -112,11 +102,9 @@ async function download(
       }
       const query = { path: Path, backup: Backup.ID, tar: true };
       const url = `${stackPath(stack)}/backup-download`;
-      const { body } = await client.request("GET", url, { query, signal: stop.signal });
+      const { body } = await client.request("GET", url, { query, signal });
       const count = await env.saveArchive(body!, folder, Name);
       print(printableLine(`Saved ${Path} as ${folder}/${Name}: ${filesText(count)}`));
     }
-  } finally {
-    unlisten();
-  }
+  });
 }

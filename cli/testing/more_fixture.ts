@@ -116,11 +116,13 @@ const VOLUME = {
   Copies: [{ Node: "h1", At: "2026-11-20T14:00:00Z", Bytes: 1_073_741_824 }],
 };
 const LOST = { ...VOLUME, Name: "old_data", Node: "h9", Available: false, Tasks: [], Copies: [] };
-const ASIDE = {
+const KEPT = {
   ID: "db_data@2026-11-19T08:00:00.000Z",
+  Name: "db_data",
   Node: "h1",
+  NodeID: "n1",
   Bytes: 52_428_800,
-  Kind: "moved",
+  Reason: "moved",
 };
 const IMAGE = {
   ID: "img1aaaaaaaaaaaaaaaaaaaaa",
@@ -220,7 +222,7 @@ const ROUTES: Readonly<Record<string, unknown>> = {
     ...{ Kind: "crashed", Apps: ["shop"], Service: "shop_web", Node: "h2", Failed: true },
     Sentence: "shop_web crashed 3 times on h2: non-zero exit (137): out of memory",
   }],
-  "GET /fleet/volumes": { Volumes: [VOLUME, LOST], Aside: [ASIDE], Problems: ["h3: no answer"] },
+  "GET /fleet/volumes": { Volumes: [VOLUME, LOST], Kept: [KEPT], Problems: ["h3: no answer"] },
   "GET /fleet/volumes/db_data": { ...VOLUME, LastMove: MOVED },
   "POST /fleet/volumes/db_data/move": { ID: "move1" },
   "POST /fleet/volumes/old_data/move": { ID: "move2" },
@@ -252,7 +254,7 @@ const ROUTES: Readonly<Record<string, unknown>> = {
   },
   "POST /fleet/volumes/db_data/reset": {},
   "DELETE /fleet/volumes/old_data": {},
-  "POST /fleet/volumes/prune-listed": { Deleted: [ASIDE], Problems: [] },
+  "POST /fleet/volumes/prune-listed": { Deleted: [KEPT], Problems: [] },
   "GET /fleet/images": [IMAGE],
   "GET /fleet/images/shop%2Fweb%3A2": IMAGE,
   "DELETE /fleet/images/shop%2Fweb%3A2": {},

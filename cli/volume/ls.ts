@@ -3,16 +3,17 @@ import { minuteText } from "@/src/model/meta.ts";
 import { addFormatFlags } from "../list_flags.ts";
 import { type ListShape, renderList } from "../render/list.ts";
 import { ago, bytesText } from "../render/text.ts";
-import { defineVerb } from "../verb.ts";
+import { defineVerb, type VerbContext } from "../verb.ts";
 import { show } from "../show.ts";
 import {
-  type AsideVolume,
+  keptText,
+  type KeptTree,
   UNIQUE_TEXT,
-} from "@/src/features/volumes/set_aside/aside_volume.model.ts";
+} from "@/src/features/volumes/kept/kept_tree.model.ts";
 
-interface Answer {
+interface ListedData {
   readonly Volumes: readonly ListedVolume[];
-  readonly Aside: readonly AsideVolume[];
+  readonly Kept: readonly KeptTree[];
   readonly Problems: readonly string[];
 }
 
@@ -35,49 +36,60 @@ export const verb = defineVerb({
     addFormatFlags(command)
       .addHelpText(
         "after",
-        "\nShows the volumes and folders whose data is on one node. Data that was set aside, and the previous copy,\n" +
-          "are listed as VOLUME@TIME; fleet volume restore puts such data back, and fleet volume prune removes it.",
+        "\nShows the volumes and folders whose data is on one node. Old data is listed as VOLUME@TIME: what was set aside\n" +
+          "or left behind, checkpoints and previous copies. fleet volume restore brings it back, and fleet volume prune\n" +
+          "removes it.",
       )
       .examples("fleet volume ls", "fleet volume ls --format '{{.Name}} {{.Node}} {{.Size}}'"),
-  async run({ client, env, warn }, _args, flags) {
-    const { Volumes, Aside, Problems } = await client.get<Answer>("/fleet/volumes");
+  async run(context, _args, flags) {
+    const { env } = context;
+    const { Volumes, Kept } = await listData(context);
     const now = env.now();
-    const rows = Volumes.map((volume) => ({
+    const rows = Volumes.filter(({ KeptID }) => KeptID === undefined).map((volume) => ({
       Name: volume.Name,
       Node: volume.Node,
-      Size: volume.Missing ? "-" : volume.Bytes === undefined ? "?" : bytesText(volume.Bytes),
+      Size: volume.Missing ? "-" : sizeText(volume),
       Tasks: volume.Tasks.join(", "),
       UsedAt: volume.UsedAt === undefined ? "" : ago(volume.UsedAt, now),
       Copies: volume.Copies.map(({ Node, At }) => `${Node} (${ago(At, now)})`).join(", "),
       Backup: volume.BackupAt === undefined ? "" : ago(volume.BackupAt, now),
       Note: noteOf(volume),
     }));
-    const old = Aside.map((aside) => ({
-      Name: aside.ID,
-      Node: aside.Node,
-      Size: bytesText(aside.Bytes),
+    const old = Kept.map((tree) => ({
+      Name: tree.ID,
+      Node: tree.Node,
+      Size: sizeText(tree),
       Tasks: "",
       UsedAt: "",
       Copies: "",
       Backup: "",
-      Note: asideNote(aside),
+      Note: keptNote(tree, Volumes),
     }));
     show(env, renderList(SHAPE, [...rows, ...old], flags));
-    for (const problem of Problems) warn(problem);
   },
 });
 
-function asideNote(aside: AsideVolume): string {
-  const { Kind, Until, NeededBy, LastBecause, IsPartial, IsUnique } = aside;
-  if (Kind === "previous") return "the previous copy";
-  if (Kind === "unfinished" && NeededBy) return `part of a running ${NeededBy}`;
-  const mark = IsUnique ? `; ${UNIQUE_TEXT}` : "";
-  if (Kind === "changes") return `set aside: only the files that a restore has changed${mark}`;
-  if (IsPartial) return `set aside: a part of the last copy before its source lost data${mark}`;
-  if (Kind === "copy") return `set aside: the last copy before its source lost data${mark}`;
-  const why = Kind === "checkpoint" ? "before an update" : "by a move";
-  const until = Until ? ` ${why}, until ${minuteText(Until)}` : "";
-  return `set aside${until}${mark}${LastBecause ? `; ${LastBecause}` : ""}`;
+/** Asks all nodes for their data, and warns of those that fail. */
+export async function listData({ client, warn }: VerbContext): Promise<ListedData> {
+  const listed = await client.get<ListedData>("/fleet/volumes");
+  for (const problem of listed.Problems) warn(problem);
+  return listed;
+}
+
+const sizeText = ({ Bytes }: Pick<KeptTree, "Bytes">): string =>
+  Bytes === undefined ? "?" : bytesText(Bytes);
+
+function keptNote(tree: KeptTree, volumes: readonly ListedVolume[]): string {
+  const { ID, NodeID, Reason, Until, SharedBytes, IsUnique, LastBecause } = tree;
+  const place = volumes.find((volume) => volume.KeptID === ID && volume.NodeID === NodeID);
+  return [
+    keptText(tree) + (Until ? `, until ${minuteText(Until)}` : ""),
+    IsUnique && UNIQUE_TEXT,
+    // The text of such a copy already names the loss.
+    Reason !== "copy" && LastBecause,
+    SharedBytes && `shares ${bytesText(SharedBytes)} with newer copies`,
+    place && noteOf(place),
+  ].filter(Boolean).join("; ");
 }
 
 function noteOf(volume: ListedVolume): string {
@@ -91,7 +103,8 @@ function noteOf(volume: ListedVolume): string {
     const percent = Total > 0 ? ` (${Math.min(99, Math.floor(100 * Bytes / Total))}%)` : "";
     return `is being moved to ${ToName}${percent}`;
   }
-  if (volume.IsLeftBehind) return `left behind; ${UNIQUE_TEXT}`;
+  // The problems of copies and backups belong to the data that is in use.
+  if (volume.KeptID) return Note ?? "";
   const also = volume.Aliases ? `also named ${volume.Aliases.join(", ")}` : "";
   return Note ?? CopyProblem ?? BackupProblem ?? also;
 }

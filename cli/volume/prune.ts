@@ -1,30 +1,29 @@
 import { FleetError } from "@/src/base/errors.ts";
-import type { ListedVolume } from "@/src/features/volumes/inventory/volume_list.model.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
 import { confirm } from "../confirm.ts";
 import { bytesText } from "../render/text.ts";
 import { defineVerb } from "../verb.ts";
+import { listData } from "./ls.ts";
 import {
-  type AsideVolume,
-  isPrunedOnlyById,
-  nameOfAside,
+  type KeptTree,
+  onSeveralNodes,
   UNIQUE_TEXT,
-} from "@/src/features/volumes/set_aside/aside_volume.model.ts";
+  whyPruneSpares,
+} from "@/src/features/volumes/kept/kept_tree.model.ts";
 
 interface Pruned {
-  readonly Deleted: readonly AsideVolume[];
+  readonly Deleted: readonly KeptTree[];
   readonly Problems: readonly string[];
 }
 
-interface Listed {
-  readonly Aside: readonly AsideVolume[];
-  readonly Volumes: readonly ListedVolume[];
-  readonly Problems: readonly string[];
+/** Gives the room that a deletion frees, if that is known. */
+function title({ ID, Node, Bytes, SharedBytes = 0 }: KeptTree): string {
+  if (Bytes === undefined) return `${ID} on ${Node}`;
+  const freed = SharedBytes > 0 ? `, frees ${bytesText(Bytes - SharedBytes)}` : "";
+  return `${ID} on ${Node} (${bytesText(Bytes)}${freed})`;
 }
 
-const title = ({ ID, Node, Bytes }: AsideVolume) => `${ID} on ${Node} (${bytesText(Bytes)})`;
-
-const isCalled = ({ ID }: AsideVolume, name: string) => name === ID || name === nameOfAside(ID);
+const isCalled = ({ ID, Name }: KeptTree, name: string) => name === ID || name === Name;
 
 export const verb = defineVerb({
   define: (command) =>
@@ -33,22 +32,21 @@ export const verb = defineVerb({
       .flag("-y, --yes", "Do not ask")
       .addHelpText(
         "after",
-        "\nWhen moved or restored data or a copy takes the place of a volume's data, the old data is set aside on its\n" +
-          "node. This command removes it there. Volumes stay: fleet volume rm removes them. Without a terminal, it\n" +
-          "needs --yes. Data that may have writes which exist nowhere else, a previous copy and a checkpoint are\n" +
-          "removed only if you name their NAME@TIME.",
+        "\nRemoves the old data that fleet volume ls lists as NAME@TIME. Volumes in use stay: fleet volume rm removes them.\n" +
+          "Without a terminal, it needs --yes. Data that may have writes which exist nowhere else, a previous copy and a\n" +
+          "checkpoint are removed only if you name their NAME@TIME.",
       )
       .examples("fleet volume prune", "fleet volume prune db_data@2026-11-20T09:30:00.000Z"),
-  async run({ client, env, print, warn }, given, { node, yes }) {
-    const listed = await client.get<Listed>("/fleet/volumes");
-    for (const problem of listed.Problems) warn(problem);
+  async run(context, given, { node, yes }) {
+    const { client, env, print, warn } = context;
+    const listed = await listData(context);
     // A volume with `o=bind` is set aside under its folder's name.
     const names = given.map((name) =>
-      listed.Aside.some((row) => isCalled(row, name))
+      listed.Kept.some((row) => isCalled(row, name))
         ? name
         : listed.Volumes.find(({ Aliases }) => Aliases?.includes(name))?.Name ?? name
     );
-    const chosen = choose(listed.Aside, { names, node }, warn);
+    const chosen = choose(listed.Kept, { names, node }, warn);
     if (chosen.length === 0) {
       print("Nothing to delete");
       return listed.Problems.length > 0 ? 1 : undefined;
@@ -58,14 +56,14 @@ export const verb = defineVerb({
       return `  ${title(row)}${risk ? `, which ${risk}` : ""}\n`;
     });
     await confirm(env, `This deletes for good:\n${lines.join("")}Continue?`, yes);
-    const body = { Aside: chosen.map(({ ID, Node }) => ({ ID, Node, Named: names.includes(ID) })) };
+    const Trees = chosen.map(({ ID, NodeID }) => ({ ID, NodeID, Named: names.includes(ID) }));
     const { Deleted, Problems } = await client.post<Pruned>("/fleet/volumes/prune-listed", {
-      body,
+      body: { Trees },
     });
-    for (const row of Deleted) print(`Deleted ${title(row)}`);
-    const left = chosen.filter(({ ID, Node }) =>
-      Deleted.every((row) => row.ID !== ID || row.Node !== Node)
-    );
+    const isDeleted = ({ ID, NodeID }: KeptTree) =>
+      Deleted.some((row) => row.ID === ID && row.NodeID === NodeID);
+    for (const row of chosen.filter(isDeleted)) print(`Deleted ${title(row)}`);
+    const left = chosen.filter((row) => !isDeleted(row));
     for (const row of left) warn(`${title(row)} was not deleted: see fleet volume ls`);
     for (const problem of Problems) warn(problem);
     if (left.length + Problems.length + listed.Problems.length > 0) return 1;
@@ -73,7 +71,7 @@ export const verb = defineVerb({
 });
 
 /** Why the deletion could lose data, as the end of a sentence about that data. */
-function riskOf({ LastBecause, IsUnique }: AsideVolume): string | undefined {
+function riskOf({ LastBecause, IsUnique }: KeptTree): string | undefined {
   if (LastBecause) return `may be the only copy (${LastBecause})`;
   return IsUnique ? UNIQUE_TEXT : undefined;
 }
@@ -83,41 +81,54 @@ function riskOf({ LastBecause, IsUnique }: AsideVolume): string | undefined {
  * @throws FleetError not-found; invalid if an id does not tell which data a person gives up
  */
 function choose(
-  all: readonly AsideVolume[],
+  all: readonly KeptTree[],
   { names, node }: { readonly names: readonly string[]; readonly node: string | undefined },
   warn: (text: string) => void,
-): AsideVolume[] {
+): KeptTree[] {
   const rows = all.filter(({ Node }) => node === undefined || Node === node);
   for (const name of names) checkName(rows, name, node);
-  const chosen: AsideVolume[] = [];
+  const chosen: KeptTree[] = [];
   for (const row of rows) {
     if (names.length > 0 && !names.some((name) => isCalled(row, name))) continue;
-    const risk = riskOf(row);
-    if (row.NeededBy) warn(`${title(row)} stays, because a ${row.NeededBy} runs`);
-    else if (!isPrunedOnlyById(row) || names.includes(row.ID)) chosen.push(row);
-    else if (risk) {
-      warn(`${title(row)} stays, because it ${risk}; to delete it: ${command(all, row)}`);
-    }
+    if (!whyPruneSpares(row, names.includes(row.ID))) chosen.push(row);
+    const reason = sparingText(all, row, names.includes(row.ID));
+    if (reason) warn(`${title(row)} stays, because ${reason}`);
   }
   return chosen;
 }
 
-/** A move sets the data of its source and of its target aside under the same id. */
-function checkName(rows: readonly AsideVolume[], name: string, node: string | undefined): void {
+/** Why a tree stays. Undefined if it goes, or if it stays as an ordinary way back. */
+function sparingText(
+  all: readonly KeptTree[],
+  row: KeptTree,
+  isNamed: boolean,
+): string | undefined {
+  switch (whyPruneSpares(row, isNamed)) {
+    case "needed":
+      return `a ${row.NeededBy} runs`;
+    case "folder":
+      return `fleet deletes no folder of yours; delete ${row.Name} on ${row.Node} yourself`;
+    case "unnamed": {
+      const risk = riskOf(row);
+      return risk && `it ${risk}; to delete it: ${command(all, row)}`;
+    }
+  }
+}
+
+function checkName(rows: readonly KeptTree[], name: string, node: string | undefined): void {
   if (!rows.some((row) => isCalled(row, name))) {
     const where = node === undefined ? "" : ` on ${node}`;
     throw new FleetError(
       "not-found",
-      `nothing of ${name} is set aside${where}: see fleet volume ls`,
+      `no old data of ${name} is kept${where}: see fleet volume ls`,
     );
   }
   const namesakes = rows.filter(({ ID }) => ID === name);
   if (namesakes.length < 2 || !namesakes.some(({ IsUnique }) => IsUnique)) return;
-  const nodes = namesakes.map(({ Node }) => Node).sort().join(", ");
-  throw new FleetError("invalid", `${name} is on ${nodes}: name one with --node`);
+  throw onSeveralNodes(name, namesakes);
 }
 
-function command(all: readonly AsideVolume[], row: AsideVolume): string {
+function command(all: readonly KeptTree[], row: KeptTree): string {
   const hasNamesake = all.some((other) => other !== row && other.ID === row.ID);
   const node = hasNamesake ? `--node ${shellWord(row.Node)} ` : "";
   return `fleet volume prune ${node}${shellWord(row.ID)}`;

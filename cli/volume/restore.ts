@@ -13,6 +13,8 @@ import { OVERWRITE, overwriteConsent } from "./overwrite.ts";
 import { overlaps } from "@/src/model/data/task_data.ts";
 import type { RestoreToUndo } from "@/src/features/backups/records/model/former_state.ts";
 import { unrestoredText } from "@/src/features/backups/records/model/unrestored.ts";
+import type { MoveBack } from "@/src/features/volumes/kept/kept_tree.model.ts";
+import { moveBack, needsKeptId, saveTrees } from "./kept.ts";
 import { undoRestore } from "../stack/undo_restore.ts";
 
 const MAX_NAMED_SLOTS = 4;
@@ -32,13 +34,14 @@ interface Plan {
   readonly Problems: readonly string[];
   readonly Finished?: readonly string[];
   readonly Undo?: RestoreToUndo;
+  readonly MoveBack?: MoveBack;
 }
 
 export const verb = defineVerb({
   define: (command) =>
     command.argument(
       "[volume...]",
-      "Names of volumes, paths of folders, or NAME@TIME of set-aside data",
+      "Names of volumes, paths of folders, or NAME@TIME of old data",
     )
       .flag("--all", "Restore the last good backup of every volume and replica in the repository")
       .value("--snapshot <id>", "One of fleet volume snapshots (default the newest)")
@@ -46,6 +49,7 @@ export const verb = defineVerb({
         "--node <node>",
         "Where the data goes (default where it is, or a free node if it is lost)",
       )
+      .value("--to <folder>", "Save NAME@TIME in this folder, and leave the volume alone")
       .flag("--dry-run", "Only say what the restore would do")
       .flag(...OVERWRITE)
       .flag("-y, --yes", "Do not ask")
@@ -60,12 +64,17 @@ export const verb = defineVerb({
         "fleet volume restore db_data",
         "fleet volume restore --snapshot 4f2a91c0 --node h2 db_data",
         "fleet volume restore db_data@2026-11-20T09:30:00.000Z",
+        "fleet volume restore --to ./rescued db_data@2026-11-20T09:30:00.000Z",
         "fleet volume restore --all",
       ),
-  async run(context, args, { all, snapshot, node, ...flags }) {
+  async run(context, args, { all, snapshot, node, to, ...flags }) {
     const { client, env, warn } = context;
     if (all ? args.length > 0 || snapshot !== undefined : args.length === 0) {
       throw new FleetError("invalid", "name volumes, or add --all without names");
+    }
+    if (to !== undefined) {
+      if (all || snapshot !== undefined) throw needsKeptId();
+      return await saveTrees(context, [...new Set(args)], { to, node, dryRun: flags.dryRun });
     }
     if (snapshot !== undefined && args.length > 1) {
       throw new FleetError("invalid", "a snapshot is of one volume: name only that");
@@ -77,6 +86,7 @@ export const verb = defineVerb({
     const plan = await planOf(context, [...new Set(args)], wish);
     const { Restores, Problems, Finished = [], Undo } = plan;
     if (Undo) return await undoRestore(context, Undo, flags);
+    if (plan.MoveBack) return await moveBack(context, plan.MoveBack, flags);
     if (Restores.length + Problems.length + Finished.length === 0) {
       throw new FleetError("not-found", "the repository has no backups of volumes");
     }

@@ -29,7 +29,7 @@ export const VOLUME: Entries = {
     load: () => import("./snapshots.ts"),
   },
   restore: {
-    summary: "Restore volumes from their backups",
+    summary: "Restore volumes from their backups or old data",
     load: () => import("./restore.ts"),
   },
   check: {
@@ -47,7 +47,7 @@ export const VOLUME: Entries = {
     load: () => import("./rm.ts"),
   },
   prune: {
-    summary: "Remove data that was set aside",
+    summary: "Remove old data",
     load: () => import("./prune.ts"),
   },
 };

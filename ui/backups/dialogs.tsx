@@ -9,6 +9,7 @@ import {
   NO_RULES_TEXT,
 } from "@/src/features/backups/schedules/keep_words.model.ts";
 import type { PlannedRestore } from "@/src/features/backups/records/model/snapshot.ts";
+import { type MoveBack, moveBackText } from "@/src/features/volumes/kept/kept_tree.model.ts";
 import { getJson, send } from "../api.ts";
 import { dateTime } from "../format.ts";
 import { useLoaded, useStore } from "../hooks.ts";
@@ -111,6 +112,7 @@ export function PlanBackups(
 }
 
 interface Plan {
+  readonly MoveBack?: MoveBack;
   readonly Restores: readonly PlannedRestore[];
   readonly Problems: readonly string[];
 }
@@ -145,6 +147,9 @@ export function Restore(
     }
     onStart?.();
   };
+  if (loaded.kind === "there" && loaded.value.MoveBack) {
+    return <BringBack name={name} move={loaded.value.MoveBack} onClose={onClose} />;
+  }
   return (
     <Dialog
       title={`Restore ${name}`}
@@ -183,6 +188,22 @@ export function Restore(
         Its tasks stop, and start again with the restored data.
       </p>
       {overwrite.field || <p>{SET_ASIDE}</p>}
+    </Dialog>
+  );
+}
+
+/** Data that was left behind comes back by a move. */
+function BringBack({ name, move, onClose }: Props & { move: MoveBack }) {
+  const { Names, From, To } = move;
+  return (
+    <Dialog
+      title={`Restore ${name}`}
+      confirm="Replace the data"
+      danger
+      onClose={onClose}
+      onConfirm={() => send("POST", `${volumePath(Names[0]!)}/move`, { From, To })}
+    >
+      <p class="plan">{moveBackText(move)}</p>
     </Dialog>
   );
 }

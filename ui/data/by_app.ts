@@ -1,26 +1,23 @@
-/** Sorts the cluster's data by app, and set-aside data by the operation that has left it. */
+/** Sorts the cluster's data by app, and kept trees by the operation that has left it. */
 import type {
   BackupSchedule,
   StackDataStatus,
 } from "@/src/features/backups/records/model/stack_backup.ts";
 import type { ListedVolume } from "@/src/features/volumes/inventory/volume_list.model.ts";
 import type { App } from "../apps.ts";
-import {
-  type AsideVolume,
-  nameOfAside,
-} from "@/src/features/volumes/set_aside/aside_volume.model.ts";
+import type { KeptTree } from "@/src/features/volumes/kept/kept_tree.model.ts";
 
 export interface ClusterData {
   readonly Volumes: readonly ListedVolume[];
-  readonly Aside: readonly AsideVolume[];
+  readonly Kept: readonly KeptTree[];
   readonly statuses: readonly StackDataStatus[];
   readonly schedules: readonly BackupSchedule[];
 }
 
-export interface AsideSet {
+export interface KeptSet {
   /** Empty for unfinished transfers. */
   readonly time: string;
-  readonly parts: readonly AsideVolume[];
+  readonly parts: readonly KeptTree[];
 }
 
 export interface DataGroup {
@@ -28,7 +25,7 @@ export interface DataGroup {
   /** For an app: data of the same names on other machines. */
   readonly unused: readonly ListedVolume[];
   /** Newest first. */
-  readonly aside: readonly AsideSet[];
+  readonly kept: readonly KeptSet[];
 }
 
 export interface AppData extends DataGroup {
@@ -44,12 +41,12 @@ export interface AppData extends DataGroup {
 /** Data belongs to the apps whose backups cover it, or else to those that mount it. */
 export function dataByApp(
   apps: readonly App[],
-  { Volumes, Aside, statuses, schedules }: ClusterData,
+  { Volumes, Kept, statuses, schedules }: ClusterData,
 ): { ofApps: AppData[]; rest: DataGroup } {
   const group = (has: (name: string) => boolean): DataGroup => ({
     used: [],
-    unused: Volumes.filter(({ Name }) => has(Name)),
-    aside: asideSets(Aside.filter(({ ID }) => has(nameOfAside(ID)))),
+    unused: Volumes.filter(({ Name, KeptID }) => has(Name) && KeptID === undefined),
+    kept: keptSets(Kept.filter(({ Name }) => has(Name))),
   });
   const covered = namesOf(statuses.flatMap(({ Data }) => Data));
   const shown = new Set<string>();
@@ -86,8 +83,8 @@ const namesOf = (all: readonly { readonly Name: string }[]): Set<string> =>
   new Set(all.map(({ Name }) => Name));
 
 /** All ids of an operation have its time. A node adds a millisecond if that id is taken. */
-function asideSets(all: readonly AsideVolume[]): AsideSet[] {
-  const secondOf = ({ ID }: AsideVolume): string =>
+function keptSets(all: readonly KeptTree[]): KeptSet[] {
+  const secondOf = ({ ID }: KeptTree): string =>
     ID.endsWith("@unfinished") ? "" : ID.slice(ID.lastIndexOf("@") + 1).replace(/\.\d+/, "");
   return [...Map.groupBy(all, secondOf)].map(([time, parts]) => ({ time, parts }))
     .sort((a, b) => a.time < b.time ? 1 : -1);

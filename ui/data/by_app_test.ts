@@ -21,7 +21,7 @@ const sorted = (more: Partial<ClusterData>): ReturnType<typeof dataByApp> =>
       ...{ Name, HasRepository: true, IsCommon: true },
       Data: own.map((one) => ({ ...one, Excluded: false })),
     })),
-    ...{ Aside: [], schedules: [], ...more },
+    ...{ Kept: [], schedules: [], ...more },
   });
 
 Deno.test("data is listed with the app that backs it up, also while that is down", () => {
@@ -39,10 +39,12 @@ Deno.test("the data that one operation has set aside is one set, and the newest 
     "db@2026-01-02T03:00:00.000Z",
     "gone@2026-01-01T03:00:00.100Z",
   ];
-  const { ofApps, rest } = sorted({ Aside: ids.map((ID) => ({ ID, Node: "h1", Bytes: 1 })) });
-  const sets = ofApps[0]!.aside.map(({ parts }) => parts.map(({ ID }) => ids.indexOf(ID)));
+  const common = { Node: "h1", NodeID: "h1", Reason: "moved", IsUnique: false } as const;
+  const Kept = ids.map((ID) => ({ ...common, ID, Name: ID.slice(0, ID.lastIndexOf("@")) }));
+  const { ofApps, rest } = sorted({ Kept });
+  const sets = ofApps[0]!.kept.map(({ parts }) => parts.map(({ ID }) => ids.indexOf(ID)));
   assert.deepEqual(sets, [[3], [0, 1], [2]]);
-  assert.equal(rest.aside.length, 1);
+  assert.equal(rest.kept.length, 1);
 });
 
 Deno.test("an app has a schedule as a whole, or if each of its volumes has one", () => {

@@ -1,4 +1,4 @@
-/** An app's volumes, and each set of its set-aside data, as folded tables. */
+/** An app's volumes, and each set of its kept trees, as folded tables. */
 import type { ListedVolume } from "@/src/features/volumes/inventory/volume_list.model.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
 import { isOperator } from "../api.ts";
@@ -6,35 +6,20 @@ import { backupsPage, DATA_PAGE } from "../backups/paths.ts";
 import { ago, bytes, counted, dateTime } from "../format.ts";
 import { showPage } from "../hooks.ts";
 import { Bar, Name, Table } from "../parts/basics.tsx";
-import type { AsideSet, DataGroup } from "./by_app.ts";
+import type { DataGroup, KeptSet } from "./by_app.ts";
 import {
-  type AsideVolume,
-  nameOfAside,
+  isPersonsFolder,
+  isPrunedOnlyById,
+  keptText,
+  type KeptTree,
+  REASONS,
   UNIQUE_TEXT,
-} from "@/src/features/volumes/set_aside/aside_volume.model.ts";
+} from "@/src/features/volumes/kept/kept_tree.model.ts";
 
 const ACTIONS = { move: "Move…", copies: "Copies…", remove: "Remove…" } as const;
 
-/** By `Kind`: the title of a set with such a part, and what the part is. The first title counts. */
-const KINDS: Readonly<Record<string, readonly [title: string, content: string]>> = {
-  checkpoint: ["Set aside by an update", "the data before the update"],
-  moved: ["Set aside by a move", "the data before the move"],
-  previous: ["Previous copy", "the copy before the current one"],
-  copy: ["Last copy before a loss", "a copy whose source has lost data"],
-  partial: ["Last copy before a loss", "a part of a copy, with all files that later copies lacked"],
-  unfinished: ["Unfinished transfer", "a part of the data"],
-  changes: ["Replaced data", "only the files that were changed"],
-  replaced: ["Replaced data", "set aside when other data took its place"],
-};
-
-function kindOf({ ID, Kind = "", IsPartial }: AsideVolume): string {
-  if (ID.endsWith("@unfinished")) return "unfinished";
-  if (IsPartial) return "partial";
-  return Kind in KINDS ? Kind : "replaced";
-}
-
 /** `on h1, 2.8 GiB`. */
-function extent(all: readonly Pick<ListedVolume, "Node" | "Bytes">[]): string {
+function extent(all: readonly Pick<KeptTree, "Node" | "Bytes">[]): string {
   const sizes = all.flatMap(({ Bytes }) => Bytes ?? []);
   const sum = `, ${bytes(sizes.reduce((a, b) => a + b, 0))}${sizes.length < all.length ? "+" : ""}`;
   return `on ${[...new Set(all.map(({ Node }) => Node))].join(", ")}${sizes.length > 0 ? sum : ""}`;
@@ -42,7 +27,7 @@ function extent(all: readonly Pick<ListedVolume, "Node" | "Bytes">[]): string {
 
 /** The volumes are unfolded with `isOpen`, and while something is wrong with one. */
 export function Folds(
-  { of: { used, unused, aside }, owner, isOpen }: { of: DataGroup; owner: string; isOpen: boolean },
+  { of: { used, unused, kept }, owner, isOpen }: { of: DataGroup; owner: string; isOpen: boolean },
 ) {
   return (
     <>
@@ -62,7 +47,7 @@ export function Folds(
           </details>
         )
       )}
-      {aside.map((set) => <AsideFold key={set.time} set={set} />)}
+      {kept.map((set) => <KeptFold key={set.time} set={set} />)}
     </>
   );
 }
@@ -128,7 +113,6 @@ function VolumeState({ volume }: { volume: ListedVolume }) {
   return (
     <>
       {trouble && <div class="wrong">{trouble}</div>}
-      {volume.IsLeftBehind && <div>left behind; {UNIQUE_TEXT}</div>}
       <span class="soft">
         <Name of={users ? `used by ${users}` : "not in use"} />
       </span>
@@ -136,10 +120,10 @@ function VolumeState({ volume }: { volume: ListedVolume }) {
   );
 }
 
-function AsideFold({ set: { time, parts } }: { set: AsideSet }) {
-  const kinds = parts.map(kindOf);
-  const [title] = KINDS[Object.keys(KINDS).find((kind) => kinds.includes(kind))!]!;
-  const volumes = new Set(parts.map(({ ID }) => nameOfAside(ID))).size;
+function KeptFold({ set: { time, parts } }: { set: KeptSet }) {
+  const [, { title }] = Object.entries(REASONS)
+    .find(([reason]) => parts.some(({ Reason }) => Reason === reason))!;
+  const volumes = new Set(parts.map(({ Name }) => Name)).size;
   return (
     <details class="folded" data-aside>
       <summary>
@@ -150,38 +134,55 @@ function AsideFold({ set: { time, parts } }: { set: AsideSet }) {
         </span>
       </summary>
       <Table caption={title} head={["Volume", "Machine", "Size", "Kept until", "Content", ""]}>
-        {parts.map((part) => <AsideRow key={`${part.Node} ${part.ID}`} part={part} />)}
+        {parts.map((part) => <KeptRow key={`${part.Node} ${part.ID}`} part={part} />)}
       </Table>
     </details>
   );
 }
 
-function AsideRow({ part }: { part: AsideVolume }) {
-  const { ID, Node, Bytes, Until, NeededBy, LastBecause, IsUnique } = part;
-  const kind = kindOf(part);
-  const end = kind === "previous"
-    ? "the next copy"
-    : <code>fleet volume prune{IsUnique && <Name of={` ${shellWord(ID)}`} />}</code>;
+function KeptUntil({ tree }: { tree: KeptTree }) {
+  if (tree.Until) return <>{dateTime(Date.parse(tree.Until))}</>;
+  if (tree.Reason === "previous") return <>the next copy</>;
+  if (isPersonsFolder(tree)) return <>you delete the folder</>;
+  const id = isPrunedOnlyById(tree) && <Name of={` ${shellWord(tree.ID)}`} />;
+  return <code>fleet volume prune{id}</code>;
+}
+
+function KeptRow({ part }: { part: KeptTree }) {
+  const { ID, Name: name, Node, NodeID, Bytes, SharedBytes, LastBecause } = part;
   return (
     <tr>
       <td title={ID}>
-        <Name of={nameOfAside(ID)} />
+        <Name of={name} />
       </td>
       <td>{Node}</td>
-      <td class="number">{bytes(Bytes)}</td>
-      <td>{Until ? dateTime(Date.parse(Until)) : end}</td>
+      <td class="number">
+        {Bytes !== undefined && bytes(Bytes)}
+        {SharedBytes !== undefined && <div class="soft">{bytes(SharedBytes)} shared</div>}
+      </td>
+      <td>
+        <KeptUntil tree={part} />
+      </td>
       <td class="reason">
-        {kind === "unfinished" && NeededBy ? `part of a running ${NeededBy}` : KINDS[kind]![1]}
-        {IsUnique && <div>{UNIQUE_TEXT}</div>}
+        {keptText(part)}
+        {part.IsUnique && <div>{UNIQUE_TEXT}</div>}
         {LastBecause && <div class="wrong">{LastBecause}</div>}
       </td>
       <td class="actions">
-        {isOperator() && kind !== "unfinished" && kind !== "partial" && (
+        {isOperator() && !part.IsPartial && (
           <button
             type="button"
             onClick={() => showPage(`${DATA_PAGE}/back/${Node}/${encodeURIComponent(ID)}`)}
           >
             Bring back… <span class="hidden-text">{ID}</span>
+          </button>
+        )}
+        {isOperator() && part.Reason === "left" && (
+          <button
+            type="button"
+            onClick={() => showPage(`${DATA_PAGE}/remove/${NodeID}/${encodeURIComponent(name)}`)}
+          >
+            {ACTIONS.remove} <span class="hidden-text">{name} on {Node}</span>
           </button>
         )}
       </td>

@@ -17,11 +17,11 @@ import { Empty, Failure, WhenLoaded } from "../parts/basics.tsx";
 import { useProblemList, useProblems } from "../problems.ts";
 import { useStacks } from "../stack_rows.ts";
 import { store } from "../store.ts";
-import { nameOfAside } from "@/src/features/volumes/set_aside/aside_volume.model.ts";
+import { KEPT_ID } from "@/src/features/volumes/kept/kept_tree.model.ts";
 
 const LOOK_EVERY_MS = 5_000;
 
-type Measured = Pick<ClusterData, "Volumes" | "Aside"> & { readonly Problems: readonly string[] };
+type Measured = Pick<ClusterData, "Volumes" | "Kept"> & { readonly Problems: readonly string[] };
 
 const close = () => backTo(DATA_PAGE);
 
@@ -39,7 +39,7 @@ export function Volumes(props: Props) {
   return asked === "saved" && isOperator() ? <AllBackups /> : <Overview {...props} />;
 }
 
-/** The manager answers these at once. Only the nodes know sizes and set-aside data. */
+/** The manager answers these at once. Only the nodes know sizes and most kept trees. */
 async function loadStored(signal: AbortSignal): Promise<ClusterData & Measured> {
   const [listed, statuses, schedules] = await Promise.all([
     getJson<Measured>("/api/fleet/volumes?brief=1", signal),
@@ -77,7 +77,7 @@ function Overview(props: Props) {
           name={name}
           on={node}
           onClose={() => location.hash.startsWith(`${DATA_PAGE}/back/`) && close()}
-          onStart={() => showPage(backupsPage(nameOfAside(name)))}
+          onStart={() => showPage(backupsPage(KEPT_ID.exec(name)?.[1] ?? name))}
         />
       )}
     </>
@@ -94,7 +94,7 @@ function ByApp({ data, asked, node, name }: Props & { data: ClusterData & Measur
   );
   const remarks = ofBackups.filter(({ Severity }) => Severity === "notice")
     .map(({ Subject, Sentence }) => `${Subject}: ${Sentence}`);
-  const hasRest = rest.unused.length + rest.aside.length > 0;
+  const hasRest = rest.unused.length + rest.kept.length > 0;
   const chosen = isOperator() &&
     data.Volumes.find((row) => row.NodeID === node && row.Name === name);
   return (

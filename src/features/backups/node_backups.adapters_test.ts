@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { serveBackups } from "@/tests/support/backup_server.ts";
 import { FILL_WITH_MODES, LIST_WITH_MODES } from "@/tests/support/special_modes.ts";
+import { keptOn } from "@/tests/support/received_data.ts";
 import { until } from "@/tests/support/until.ts";
 import { must } from "@/src/adapters/lab_hosts/process.ts";
 import { NodeBackups } from "./node_backups.adapters.ts";
@@ -60,7 +61,7 @@ test("a volume is restored as it was at the moment of the backup", () =>
     assert.deepEqual([mode! & 0o777, uid], [0o750, 70]);
     assert.equal(await inModes(LIST_WITH_MODES), modes);
     assert.equal((await Deno.stat(`${data}/word`)).nlink, 2);
-    assert.equal((await volumes.received.aside(signal)).length, 1);
+    assert.equal((await keptOn(volumes)).length, 1);
   }));
 
 test("a backup leaves out the repository inside its data", () =>

@@ -17,7 +17,7 @@ import { dataEvent } from "./inventory/core/data_event.ts";
 import { performNoted } from "@/src/core/control/audit.ts";
 import { nodesData } from "./inventory/handlers/node_data.ts";
 import { volumeRoutes } from "./listing/routes/volume_routes.ts";
-import { leftoverRoutes } from "./listing/routes/leftover_routes.ts";
+import { keptRoutes } from "./kept/kept.routes.ts";
 import { failoverRoutes } from "./standby/failover.routes.ts";
 import { doubtLeases } from "./standby/core/lease_records.ts";
 import { ownMoveProblems } from "./moves/core/own_move_problems.ts";
@@ -60,7 +60,7 @@ export const volumes: Feature<OwnVolumes> = {
     ...moveRoutes,
     ...copyRoutes,
     ...removalRoutes,
-    ...leftoverRoutes,
+    ...keptRoutes,
     ...failoverRoutes,
   ],
   // The audit log names the argument `name` as the object of the methods `volume.*`.

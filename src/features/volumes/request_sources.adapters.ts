@@ -9,7 +9,7 @@ import type { Checkpoints } from "./checkpoints/adapters/checkpoints.ts";
 import { refuseHostWrites } from "./replace/adapters/host_writers.ts";
 import { pathsThatStay } from "./replace/adapters/inner_folders.ts";
 import { isWithin } from "./disks/adapters/byte_paths.ts";
-import { leftoverSource } from "./receive/adapters/leftover_source.ts";
+import { keptSource } from "./kept/adapters/kept_source.ts";
 import type { NodeVolumes } from "./node_volumes/node_volumes.adapters.ts";
 import {
   asSaved,
@@ -83,7 +83,7 @@ async function replaceParts(
   }
   const saved = { ...request, parts: asSaved(parts) };
   const openSource = (signal: AbortSignal) =>
-    kind === "aside" ? openSetAsideData(volumes, saved, signal) : sources.openBackup(saved, signal);
+    kind === "aside" ? openKeptTrees(volumes, saved, signal) : sources.openBackup(saved, signal);
   return await volumes.received.restore(step, {
     at,
     names,
@@ -99,7 +99,7 @@ async function replaceParts(
   }, caller);
 }
 
-async function openSetAsideData(
+async function openKeptTrees(
   volumes: NodeVolumes,
   { parts }: ReplaceRequest,
   signal: AbortSignal,
@@ -110,5 +110,5 @@ async function openSetAsideData(
   await checkAsideMounts(ownFolder);
   // `version` is the time at which the data was set aside.
   const ids = new Map(parts.map(({ name, version }) => [name, `${name}@${version}`]));
-  return leftoverSource(ownFolder, ids);
+  return keptSource(ownFolder, ids);
 }

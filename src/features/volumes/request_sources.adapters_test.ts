@@ -156,7 +156,7 @@ for (const source of SOURCES) {
     );
     await assert.rejects(
       node.step("plan", node.from("aside", ["library"], request.at)),
-      /has only the files/,
+      /has only some files .* fleet volume restore --to FOLDER/,
     );
   });
 }

@@ -3,6 +3,7 @@
  * The test decides what tasks do. There are no containers, so states that take minutes on real
  * nodes are reached at once.
  */
+import type { NodeTree } from "@/src/features/volumes/jobs/data_calls.model.ts";
 import type { Page } from "playwright-core";
 import { realClock, realRandom } from "@/src/adapters/host/real_clock.ts";
 import { OpenIdProvider } from "@/src/features/accounts/open_id.adapters.ts";
@@ -52,7 +53,7 @@ export async function pageWorld(
   const behaviours = new Map<string, Behaviour>();
   const silent = new Set<string>();
   const composeProjects = new Map<string, FoundProject[]>();
-  const aside = new Map<string, { id: string; bytes: number; kind?: string }[]>();
+  const kept = new Map<string, NodeTree[]>();
   const logs = new Map<string, string[]>();
   const followers = new Set<() => void>();
   const managers = () => ({
@@ -86,13 +87,9 @@ export async function pageWorld(
           : path.startsWith("usage")
           ? one(JSON.stringify(usageOf(nodeId)))
           : path.startsWith("volume-sizes")
-          ? one(
-            `${
-              JSON.stringify({
-                Result: { Volumes: sizesOn(nodeId), Aside: aside.get(nodeId) ?? [] },
-              })
-            }\n`,
-          )
+          ? one(`${JSON.stringify({ Result: { Volumes: sizesOn(nodeId) } })}\n`)
+          : path.startsWith("kept-trees")
+          ? one(`${JSON.stringify({ Result: { Trees: kept.get(nodeId) ?? [] } })}\n`)
           : path.startsWith("compose-projects")
           ? one(`${JSON.stringify({ Result: composeProjects.get(nodeId) ?? [] })}\n`)
           : path.startsWith("proxy-access")
@@ -247,7 +244,7 @@ export async function pageWorld(
     silent,
     /** Both by node id. */
     composeProjects,
-    aside,
+    kept,
     link: (role: UiRole = "operator") => `${url}/#link=${sessions.createLink(role, "root")}`,
     linkOf: (name: string) => {
       const account = { id: store.byName("user", name)!.ID };

@@ -146,7 +146,8 @@ export async function occupySamples(world: PageWorld): Promise<void> {
     tx.create("check", { ID: CHECKS, Repositories: [{ ID: "r", CheckedAt: At }] });
     tx.create("backup", { ID: ALL_STACKS, Plan: { Schedule: "0 3 * * *", Since: hoursAgo(0) } });
   });
-  world.aside.set("node1", folders.map((path) => ({ id: `${path}@${At}`, bytes: 2e8 })));
+  const replaced = { time: At, reason: "replaced", bytes: 2e8 } as const;
+  world.kept.set("node1", folders.map((name) => ({ ...replaced, name })));
 }
 
 /** The third node dies, a worker crashes, and a backup fails. */

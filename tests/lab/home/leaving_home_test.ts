@@ -113,13 +113,33 @@ Deno.test("apps leave their home", async (t) => {
     await t.step("no general prune deletes what the failover has left behind", async () => {
       await powerOn(h1);
       const isMarked = async () =>
-        new RegExp(`shop_rows +h1 .*${MARK}`).test(await h2.sh("fleet volume ls 2>&1"));
+        new RegExp(`shop_rows@\\S+ +h1 .*left behind.*${MARK}`).test(
+          await h2.sh("fleet volume ls 2>&1"),
+        );
       await until("the mark", isMarked, 60_000);
       const onFleet = `docker -H unix://${h1.labHost.layout.fleetSocket}`;
       await h1.sh(`docker container prune -f; docker volume create spare
         DOCKER_API_VERSION=1.41 ${onFleet} volume prune -f; fleet volume prune --yes`);
       // The empty cache has no write to lose, so it may go.
       assert.equal(await h1.sh("docker volume ls -q | grep -vx shop_cache"), "shop_rows\n");
+    });
+
+    await t.step("the writes that were left behind can be saved, and brought back", async () => {
+      const [id] = /shop_rows@\S+(?= +h1 .*left behind)/.exec(await h2.sh("fleet volume ls"))!;
+      const rows = await h1.sh("docker volume inspect -f '{{.Mountpoint}}' shop_rows");
+      // This stands for a write after the last copy, which the test cannot time.
+      await h1.sh(`echo late >${rows.trim()}/late`);
+      const out = `${PROJECTS}/rescued`;
+      assert.match(await h2.sh(`fleet volume restore --to ${out} ${id}`), /^Saved .*: 2 files\n$/);
+      assert.equal(await h2.sh(`cat ${out}/shop_rows/late`), "late\n");
+      await inside("shop", "echo newer >/rows/newer");
+      await h2.sh(`fleet volume restore --yes ${id}`);
+      assert.match(await inside("shop", "ls /rows"), /^h[23] a\nlate$/);
+      const listed = await h2.sh("fleet volume ls");
+      const newer = listed.match(/shop_rows@\S+ +h[23](?= .*took its place)/g)!.at(-1)!;
+      const [newerId, node] = newer.split(/ +/);
+      await h2.sh(`fleet volume restore --to ${out}2 --node ${node} ${newerId}`);
+      assert.equal(await h2.sh(`cat ${out}2/shop_rows/newer`), "newer\n");
     });
   });
 });

@@ -106,9 +106,9 @@ async function walk(t: Deno.TestContext, server: HomeServer, old: string, nas: s
   for (const stack of ["full", "volume", "undo", "rollback"]) {
     await t.step(`${stack}: the data is back, and each part was replaced once`, async () => {
       await expectDone(stack, h1);
-      const { Aside } = await get<{ Aside: { ID: string; Kind?: string }[] }>("volumes");
-      const replaced = Aside.filter(({ Kind }) => Kind !== "checkpoint")
-        .map(({ ID }) => ID.split("@")[0]!).filter((name) => namesOf(stack).includes(name));
+      const { Kept } = await get<{ Kept: { Name: string; Reason: string }[] }>("volumes");
+      const replaced = Kept.filter(({ Reason }) => Reason !== "checkpoint" && Reason !== "left")
+        .map(({ Name }) => Name).filter((name) => namesOf(stack).includes(name));
       assert.deepEqual(replaced.sort(), namesOf(stack));
       assert.equal(await h1.sh(`find ${DATA} ${HOME}/${stack} -name '*.fleet-new*'`), "");
     });

@@ -154,9 +154,11 @@ export async function contents(
  * volumes, which an upgraded leader adds.
  */
 function volumeNames({ stdout }: Output): string[] {
-  const lines = stdout.trim().split("\n").filter((line) => !line.endsWith("the previous copy"));
+  const lines = stdout.trim().split("\n").filter((line) => !line.includes("the previous copy"));
   assert.match(lines.join("\n"), /^rows\b/m);
-  return lines.map((line) => line.split(" ")[0]!).filter((name) => !isAnonymous(name));
+  // Older releases list data that was left behind without a time.
+  const names = lines.map((line) => line.split(line.includes("left behind") ? /[@ ]/ : " ")[0]!);
+  return names.filter((name) => !isAnonymous(name)).sort();
 }
 
 /** Uses what the release has stored about its stacks. This changes {@link contents}. */

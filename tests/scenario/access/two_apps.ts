@@ -84,7 +84,9 @@ function nodeAnswer(path: string, services: readonly Service[]): unknown {
   const answers: Record<string, unknown> = {
     "volume-sizes": {
       Volumes: ["blog_data", "zqbank_zqdata", "zq-unreported"].map((name) => ({ name, bytes: 1 })),
-      Aside: ["blog_data", "zqbank_zqdata"].map((name) => ({ id: `${name}@1`, bytes: 1 })),
+    },
+    "kept-trees": {
+      Trees: ["blog_data", "zqbank_zqdata"].map((name) => ({ name, time: "1", reason: "moved" })),
     },
     "saved-logs": path.includes("zq") ? [{ ...saved, Service: "zqbank_old", Stack: "zqbank" }] : [],
     "usage": {

@@ -20,9 +20,10 @@ async function restoredShop(
     return [...world.store.all("former")].map(({ At }) => At).sort().at(-1)!;
   };
   const Time = await restore();
-  const setAside = (entries: readonly { name: string; kind?: string }[]) =>
-    world.answers.set("volume-sizes", () => ({
-      Aside: entries.map(({ name, kind }) => ({ id: `${name}@${Time}`, bytes: 1, kind })),
+  const setAside = (entries: readonly { name: string; isPartial?: true }[], Empty?: string[]) =>
+    world.answers.set("kept-trees", () => ({
+      Trees: entries.map((entry) => ({ ...entry, time: Time, reason: "replaced" })),
+      Empty,
     }));
   setAside(NAMES.map((name) => ({ name })));
   await world.clock.advance(1_000);
@@ -73,12 +74,12 @@ Deno.test("the newer data does not come back alone while an older version runs",
 
 Deno.test("an undo names the data that it cannot bring back, and needs its nodes", async () => {
   using world = await restoredShop();
-  world.setAside([{ name: "shop_db" }, { name: "shop_files", kind: "changes" }]);
+  world.setAside([{ name: "shop_db" }, { name: "shop_files", isPartial: true }]);
   assert.match(
     (await world.undo(true)).Warnings.join(),
     /shop_files on h2 stays as it is, because it has no whole set-aside data.*shop_media/,
   );
-  world.fail("h2 volume-sizes");
+  world.fail("h2 kept-trees");
   await assert.rejects(world.undo(), /shop_files on h2 cannot be reached/);
   assert.equal(world.image(), "app:1");
 });
@@ -86,11 +87,10 @@ Deno.test("an undo names the data that it cannot bring back, and needs its nodes
 Deno.test("an undo empties the data that was empty, unless no old files are left", async () => {
   using world = await restoredShop();
   const Empty = [`shop_files@${world.Time}`, "shop_media@2001-01-01T00:00:00.000Z"];
-  world.answers.set("volume-sizes", () => ({ Aside: [], Empty }));
+  world.setAside([], Empty);
   await assert.rejects(world.undo(), /no node has all the old files of shop/);
 
-  const Aside = [{ id: `shop_db@${world.Time}`, bytes: 1 }];
-  world.answers.set("volume-sizes", () => ({ Aside, Empty }));
+  world.setAside([{ name: "shop_db" }], Empty);
   const { Lines, Warnings } = await world.undo();
   assert.match(Lines.join(), /shop_files on h2: emptied, as it was/);
   assert.match(

@@ -6,7 +6,8 @@ import { listFlows } from "@/src/adapters/network/conntrack.ts";
 import type { RouteParts } from "@/src/api/routes/parts.ts";
 import { pullImage } from "@/src/features/stacks/images/handlers/pull.ts";
 import { newAside } from "@/src/features/volumes/set_aside/adapters/entries.ts";
-import { AsideTimes } from "@/src/features/volumes/receive/adapters/entry_times.ts";
+import { listLocalTrees } from "@/src/features/volumes/kept/adapters/local_trees.ts";
+import { LastWrites } from "@/src/features/volumes/kept/adapters/measure_trees.ts";
 import { contentOf } from "@/src/features/volumes/content/data_facts.adapters.ts";
 import { writableLinks } from "@/src/features/volumes/freeze/adapters/writable_files.ts";
 import { equalFiles } from "@/src/features/volumes/transfer/adapters/local_rsync.ts";
@@ -37,7 +38,7 @@ Deno.test("a part of the files does not tell the age of set-aside data", async (
   const own = await Deno.makeTempDir();
   await Deno.mkdir(newAside(own, "db", "2027-01-01T00:00:00Z", {}));
   using _ = killedAfter("find", "1000.0\\n");
-  await assert.rejects(new AsideTimes().list(own, ["db"], signal), /find was killed/)
+  await assert.rejects(new LastWrites().addTo(listLocalTrees(own), signal), /find was killed/)
     .finally(() => Deno.remove(own, { recursive: true }));
 });
 

@@ -16,7 +16,7 @@ import { decodeChanges } from "@/src/core/store/codec.ts";
 import { NodeVolumes } from "@/src/features/volumes/node_volumes/node_volumes.adapters.ts";
 import { listAside } from "@/src/features/volumes/set_aside/adapters/entries.ts";
 import { Checkpoints } from "@/src/features/volumes/checkpoints/adapters/checkpoints.ts";
-import { leftoverSource } from "@/src/features/volumes/receive/adapters/leftover_source.ts";
+import { keptSource } from "@/src/features/volumes/kept/adapters/kept_source.ts";
 import { readJournal } from "@/src/features/volumes/replace/adapters/journal.ts";
 import { recordsIn } from "@/src/features/volumes/replace/adapters/swap_records.ts";
 import { isStillUntouched } from "@/src/features/volumes/replace/adapters/untouched.ts";
@@ -138,7 +138,7 @@ for (const { commit, version, level } of SAMPLES) {
     });
 
     await t.step("data that was set aside from two disks comes back", async () => {
-      const source = () => leftoverSource(own, new Map([["blog_posts", id]]));
+      const source = () => keptSource(own, new Map([["blog_posts", id]]));
       await received.restore("replace", { at: new Date().toISOString(), names, source }, signal);
       for (const file of ["word", "disk/word"]) {
         const path = `${node.engine.folder}/volumes/blog_posts/_data/${file}`;

@@ -89,7 +89,7 @@ Deno.test("the refusal names set-aside data, although no task waits for it", asy
   await using world = await shop();
   await world.fleet("down");
   world.disk.delete("shop_rows");
-  world.aside.push({ id: "shop_rows@2026-01-01T03:43:00.000Z" });
+  world.kept.push({ name: "shop_rows", time: "2026-01-01T03:43:00.000Z", reason: "replaced" });
   assert.match(await world.refused("up"), /fleet volume restore .*shop_rows@2026-01-01T03:43/);
 });
 
@@ -329,10 +329,13 @@ Deno.test("down --volumes and stack rm --volumes name the standby copies that st
 });
 
 Deno.test("down --volumes and stack rm --volumes name the older data that was set aside", async () => {
-  const id = "shop_rows@2026-01-01T03:43:00.000Z";
+  const time = "2026-01-01T03:43:00.000Z";
+  const id = `shop_rows@${time}`;
   for (const command of ["down -v", "stack rm -v -y shop"]) {
     await using world = await shop();
-    world.aside.push({ id }, { id: "blog_rows@2026-01-01T03:43:00.000Z" });
+    for (const name of ["shop_rows", "blog_rows"]) {
+      world.kept.push({ name, time, reason: "replaced" });
+    }
     const { code, text } = await world.run(command);
     assert.match(text, new RegExp(`volume ${id} stays on h1: .* fleet volume prune ${id}$`, "m"));
     assert.doesNotMatch(text, /blog_rows/);

@@ -90,7 +90,7 @@ export class World implements AsyncDisposable {
   readonly volumes: string[] = [];
   /** With `hasDisk`, the node's data and its containers outside fleet. */
   readonly disk = new Map<string, NodeData>();
-  readonly aside: { id: string }[] = [];
+  readonly kept: { name: string; time: string; reason: string }[] = [];
   readonly users: Stranger[] = [];
   /** The mounts that are not the files at their paths, as the node reports them. */
   readonly detached: DetachedMount[] = [];
@@ -166,7 +166,7 @@ export class World implements AsyncDisposable {
       return isKnown ? this.otherImage : "nowhere";
     }
     if (pathname === "/volume-remove") return this.disk.delete(searchParams.get("name")!);
-    if (pathname === "/data-aside") return { Aside: this.aside };
+    if (pathname === "/kept-trees") return { Trees: this.kept };
     if (pathname === "/detached-mounts") return this.detached;
     if (pathname === "/project-content") {
       return readContent(decodeArgs(FILE_CALLS["project-content"], searchParams));

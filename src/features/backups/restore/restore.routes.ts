@@ -10,7 +10,7 @@ import { lookUp } from "@/src/api/routes/lookup.ts";
 import { plainText } from "@/src/api/routes/query.ts";
 import { type Route, route } from "@/src/api/routes/route.ts";
 import { withRoom } from "./handlers/room_in_plans.ts";
-import { ASIDE } from "./handlers/find_aside.ts";
+import { KEPT_ID } from "@/src/features/volumes/kept/kept_tree.model.ts";
 import { planOf } from "./handlers/plan_query.ts";
 import { dataNameOf } from "@/src/features/volumes/inventory/handlers/data_name.ts";
 
@@ -48,7 +48,8 @@ export const restoreRoutes: readonly Route[] = [
       const names = await resolveNames(backend, namesIn(query.volumes || "[]"), signal);
       const target = await nodeIdOf(backend, query.node || undefined);
       const request = { names, snapshotPrefix: query.snapshot ?? "", ...target };
-      const { restores, problems, undo, finished = [] } = await planOf(backend, request, signal);
+      const plan = await planOf(backend, request, signal);
+      const { restores, problems, undo, moveBack, finished = [] } = plan;
       // The nodes check that they have room for the data.
       const checked = await withRoom(backend, restores, signal);
       return c.json({
@@ -58,6 +59,7 @@ export const restoreRoutes: readonly Route[] = [
           ...checked.flatMap(({ problems }) => problems),
         ],
         ...(undo && { Undo: undo }),
+        ...(moveBack && { MoveBack: moveBack }),
         ...(finished.length > 0 && { Finished: finished }),
       });
     },
@@ -71,7 +73,7 @@ export const restoreRoutes: readonly Route[] = [
       const given = Parts
         ? c.req.param("name")
         : await resolveName(backend, c.req.param("name"), signal);
-      const name = ASIDE.exec(given)?.[1] ?? given;
+      const name = KEPT_ID.exec(given)?.[1] ?? given;
       const target = await nodeIdOf(backend, Node);
       const start = (
         name: string,
@@ -135,7 +137,7 @@ const resolveName = async (
   backend: Backend,
   name: string,
   signal: AbortSignal,
-): Promise<string> => ASIDE.test(name) ? name : await dataNameOf(backend, name, signal);
+): Promise<string> => KEPT_ID.test(name) ? name : await dataNameOf(backend, name, signal);
 
 /** Resolves each name, and drops the duplicates. */
 async function resolveNames(

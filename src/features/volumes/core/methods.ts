@@ -68,6 +68,8 @@ interface Methods {
     args: { lists: readonly { name: string; aside: readonly AsideData[] }[] };
     result: null;
   };
+  /** Changes nothing. It puts the download of a kept tree into the audit log. */
+  "volume.download": { args: { name: string }; result: null };
   /** Records that a node no longer has a volume. */
   "volume.forget": { args: { name: string; nodeId: string }; result: null };
   /**
@@ -173,6 +175,7 @@ export const methods: Handlers<keyof Methods> = {
   "volume.looked": recordNodesAsked,
   "volume.recall": recallData,
   "volume.aside": recordAside,
+  "volume.download": () => null,
   "volume.forget": forgetVolume,
   "volume.move": moveVolume,
   "volume.cancel": cancelling(

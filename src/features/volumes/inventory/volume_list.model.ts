@@ -44,11 +44,8 @@ export interface ListedVolume {
   readonly Replaced?: boolean;
   /** Set if the node was removed from the cluster. */
   readonly Removed?: boolean;
-  /**
-   * Set if the data's slots have gone on with other data, as after a failover or a restore on
-   * another node. It may have writes that exist nowhere else.
-   */
-  readonly IsLeftBehind?: boolean;
+  /** Set if the data was left behind, to its id among the kept trees. */
+  readonly KeptID?: string;
   /** Slots of the tasks that use the data now. */
   readonly Tasks: readonly string[];
   /**

@@ -50,6 +50,21 @@ export type PresentData = Infer<typeof PresentData>;
 export const namesInTheWay = (found: PresentData): string[] =>
   found.filter(({ state }) => state === "unique" || state === "edited").map(({ name }) => name);
 
+/** A kept tree in a node's own folder. Its id is `name@time`, and `KeptTree` explains its fields. */
+const NodeTree = obj({
+  name: str,
+  /** When it was set aside, or the time of its copy. `unfinished` for an interrupted transfer. */
+  time: str,
+  reason: oneOf(["moved", "replaced", "checkpoint", "previous", "copy", "unfinished"]),
+  until: opt(str),
+  isPartial: opt(bool),
+  bytes: opt(int),
+  sharedBytes: opt(int),
+  /** The time of its last write, if that can be long before `time`. */
+  writtenAt: opt(str),
+});
+export type NodeTree = Infer<typeof NodeTree>;
+
 /** A container outside all services, and its folder inside some data. */
 const InnerOwner = obj({ container: str, path: str });
 export type InnerOwner = Infer<typeof InnerOwner>;
@@ -76,17 +91,12 @@ const editing = { timeoutMs: 15_000 };
 export const DATA_CALLS = callTable({
   /** Names the volumes that are in use or not empty. */
   "volumes": { timeoutMs, args: noArgs, answer: list(str) },
-  /** The sizes of these volumes, and of the data that the node has set aside. */
+  /** The sizes of the node's volumes, and of these folders. */
   "volume-sizes": {
     timeoutMs,
     args: obj({ names }),
     answer: obj({
       Volumes: maybe(list(obj({ name: str, bytes: opt(int), createdAt: maybe(str, "") })), []),
-      Aside: list(
-        obj({ id: str, bytes: int, kind: opt(str), until: opt(str), isPartial: opt(bool) }),
-      ),
-      /** The ids `NAME@TIME` of the data that was empty before a restore. Only undos use them. */
-      Empty: opt(list(str)),
     }),
   },
   /** Pulls an image. */
@@ -159,7 +169,7 @@ export const DATA_CALLS = callTable({
   "data-adopted": { timeoutMs, args: obj({ name, at: str }), answer: flag },
   /** Sets the data aside that this move has taken to another node. */
   "data-leave": { timeoutMs, args: obj({ name, move: str }), answer: noAnswer },
-  /** Deletes the set-aside data with these ids. Answers with the deleted ids. */
+  /** Deletes the kept trees with these ids. Answers with the deleted ids. */
   "data-prune": { timeoutMs: UNLIMITED, args: obj({ ids: texts }), answer: list(str) },
 
   /** The node's own records of its data, after a restore of the cluster. */
@@ -171,17 +181,20 @@ export const DATA_CALLS = callTable({
   /** The containers outside fleet that mount the data. */
   "data-users": { timeoutMs, args: obj({ names }), answer: list(Stranger) },
   /**
-   * The older states of this data that the node has set aside. `Partial` has the ids of those with
-   * only the files that a restore has changed.
+   * The node's kept trees, or only those of `names`. With `measure`, the node reads all their files
+   * for their sizes, or for `writtenAt`.
    */
-  "data-aside": {
+  "kept-trees": {
     timeoutMs,
-    args: obj({ names }),
+    args: obj({ names: opt(list(DataName)), measure: opt(oneOf(["size", "age"])) }),
     answer: obj({
-      Aside: list(obj({ id: str, kind: opt(str), writtenAt: opt(str) })),
-      Partial: opt(list(str)),
+      Trees: list(NodeTree),
+      /** The ids `NAME@TIME` of the data that was empty before a restore. Only undos use them. */
+      Empty: opt(list(str)),
     }),
   },
+  /** Sends a kept tree as a tar archive. With `isLeft`, the tree is the data in its own place. */
+  "kept-archive": { timeoutMs, args: obj({ name, time: str, isLeft: bool }), answer: "bytes" },
   /** Deletes the expired data that moves have set aside, except that of `names`. */
   "moved-expire": { timeoutMs, args: obj({ names }), answer: noAnswer },
   /** Ends the expiry of the data that the last move of `name` has set aside. */

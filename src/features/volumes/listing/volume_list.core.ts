@@ -8,7 +8,7 @@ import { isFolder } from "@/src/model/data/task_data.ts";
 import type { ListedVolume } from "../inventory/volume_list.model.ts";
 import { backupTrouble, goodBackupAt } from "@/src/core/data/jobs/backup_state.ts";
 import { type CopiedSet, copiedSets } from "@/src/core/data/failover/copied_sets.ts";
-import { isLeft, slotsWithDataOn } from "@/src/core/data/location/places.ts";
+import { slotsWithDataOn } from "@/src/core/data/location/places.ts";
 import { dataNote } from "@/src/core/data/waits/data_flaws.ts";
 import { nameOfNode, nameOfPlace } from "@/src/core/data/waits/phrases.ts";
 import { isFormerFolder } from "@/src/features/stacks/data/model/former_folders.ts";
@@ -99,7 +99,6 @@ function placeFields(
     ...(place.GoneAt ? { Missing: true } : {}),
     ...(place.Other && !place.Unmounted ? { Replaced: true } : {}),
     ...(node ? {} : { Removed: true }),
-    ...(isLeft(volume, place.NodeID) && !place.GoneAt && { IsLeftBehind: true }),
     Slots,
     ...(isFolder(name) ? { UsedBy: slotsWithDataOn(volume, place.NodeID).sort() } : {}),
     // These fields say what each slot would do without the node.

@@ -17,12 +17,13 @@ import { type HostWrite, hostWrites } from "../replace/adapters/host_writers.ts"
 import type { InnerOwner } from "../jobs/data_calls.model.ts";
 import { LocalData } from "../inventory/adapters/local_data.ts";
 import { ReceivedData } from "../receive/adapters/received_data.ts";
-import { SIZE_TIMEOUT_MS } from "../receive/adapters/leftover_data.ts";
 import type { Quietly } from "../patch/adapters/agent/hold.ts";
 import type { PatchSender } from "../patch/adapters/agent/patch_sender.ts";
 import { ConsistentReads, type Quiet, stillUsed } from "../freeze/adapters/consistent_reads.ts";
 
 const RECOVER_TIMEOUT_MS = 2_000;
+/** The time for measuring sizes. `GET /fleet/volumes` waits a little longer. */
+export const SIZE_TIMEOUT_MS = 10_000;
 
 interface PatchOffer {
   readonly sender: PatchSender;
@@ -160,7 +161,7 @@ export class NodeVolumes {
     return { ...ticket, sizes, strangers };
   }
 
-  /** Deletes what moves have left behind, if its time is over and it is not among `needed`. */
+  /** Deletes what moves have set aside, if its time is over and it is not among `needed`. */
   async expireMoved(nowMs: number, needed: readonly string[], signal: AbortSignal): Promise<void> {
     const isSpare = (name: string) => !needed.some((other) => overlaps(name, other));
     await expireAside(await this.engine.ownFolder(signal), nowMs, isSpare);

@@ -5,12 +5,13 @@ import { NodeVolumes } from "./node_volumes.adapters.ts";
 import { needing } from "@/tests/support/needs.ts";
 import { must } from "@/src/adapters/lab_hosts/process.ts";
 import { keepCopies } from "../copies/adapters/rotate_copies.ts";
+import { KeptTrees } from "../kept/adapters/kept_trees.ts";
 import { readMounts } from "../disks/adapters/mounts.ts";
 import { writeNote } from "../disks/adapters/own_folder.ts";
 import { beginMove, type FetchAll } from "../receive/adapters/receive_requests.ts";
 import { checkSpace } from "../receive/adapters/space.ts";
 import { treeSource } from "../replace/adapters/tree_source.ts";
-import { adopt } from "@/tests/support/received_data.ts";
+import { adopt, keptOn, prune } from "@/tests/support/received_data.ts";
 import { PatchPair } from "@/tests/support/patch_pair.ts";
 import { dirname } from "node:path";
 
@@ -128,7 +129,7 @@ Deno.test("received data replaces a volume's data as a whole, and the old data i
     engine.users = [];
     await adopt(node, "data", "incoming");
     assert.equal(await Deno.readTextFile(`${root}/volumes/data/_data/file`), "new");
-    const [aside] = await node.received.aside(never());
+    const [aside] = await keptOn(node);
     assert.match(aside!.id, /^data@20/);
     assert.equal(
       await Deno.readTextFile(`${root}/fleet-volumes/aside/${aside!.id}/data/file`),
@@ -136,10 +137,10 @@ Deno.test("received data replaces a volume's data as a whole, and the old data i
     );
     // A leader that missed the result sends the request again.
     await adopt(node, "data", "incoming");
-    assert.equal((await node.received.aside(never())).length, 1);
-    assert.deepEqual(await node.received.removeAside(never()), []);
-    await node.received.removeAside(never(), [aside!.id]);
-    assert.deepEqual(await node.received.aside(never()), []);
+    assert.equal((await keptOn(node)).length, 1);
+    assert.deepEqual(await prune(node), []);
+    await prune(node, [aside!.id]);
+    assert.deepEqual(await keptOn(node), []);
   });
 });
 
@@ -227,13 +228,13 @@ Deno.test("what a killed agent was receiving is listed, and can be removed", asy
     await fill(`${own}/copies/whole/current`, "a copy");
     await fill(`${own}/copies/whole/next`, "half of the next copy");
     await Deno.writeTextFile(`${own}/incoming/done.adopted`, "");
-    assert.deepEqual((await node.received.aside(never())).map(({ id }) => id), [
+    assert.deepEqual((await keptOn(node)).map(({ id }) => id), [
       "copied@unfinished",
       "moved@unfinished",
       "restored@unfinished",
     ]);
-    await node.received.removeAside(never());
-    assert.deepEqual(await node.received.aside(never()), []);
+    await prune(node);
+    assert.deepEqual(await keptOn(node), []);
     assert.equal(await Deno.readTextFile(`${own}/copies/whole/current/file`), "a copy");
   });
 });
@@ -269,7 +270,8 @@ Deno.test("a node lists its volumes in time, also if their sizes take long to me
     try {
       const [volume] = await node.sizes(never());
       assert.deepEqual([volume?.name, volume?.bytes], ["data", undefined]);
-      assert.deepEqual(await node.received.aside(never()), [{ id: "data@2026", bytes: 0 }]);
+      const { Trees } = await new KeptTrees(node).list({ measure: "size" }, never());
+      assert.deepEqual(Trees, [{ name: "data", time: "2026", reason: "replaced" }]);
     } finally {
       AbortSignal.timeout = timeout;
     }
@@ -415,7 +417,7 @@ withMounts.test("data that cannot be deleted is not reported as deleted", (t) =>
         }
       });
     await failsOn("volumes/data/_data", () => node.remove("data", never()));
-    await failsOn("fleet-volumes/incoming/data/next", () => node.received.removeAside(never()));
+    await failsOn("fleet-volumes/incoming/data/next", () => prune(node));
     await failsOn("move/next", () => beginMove(`${root}/move`, false));
   }));
 

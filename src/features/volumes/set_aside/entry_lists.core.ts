@@ -4,11 +4,9 @@
  */
 import { companions } from "@/src/core/data/failover/companions.ts";
 import { slotsWithDataOn } from "@/src/core/data/location/places.ts";
-import type { AnswerOf } from "@/src/model/calls/node_call.ts";
 import type { View } from "@/src/model/view.ts";
 import type { AsideData } from "@/src/model/data/volume.ts";
-import type { DATA_CALLS } from "../jobs/data_calls.model.ts";
-import { nameOfAside } from "./aside_volume.model.ts";
+import type { NodeTree } from "../jobs/data_calls.model.ts";
 
 const TIME = /^\d{4}-\d\d-\d\dT[\d:.]{8,12}Z$/;
 
@@ -16,31 +14,22 @@ const TIME = /^\d{4}-\d\d-\d\dT[\d:.]{8,12}Z$/;
 export type Found = { readonly name: string; readonly data: AsideData };
 
 /**
- * The entries for `names` in a node's answer, whose ids are `NAME@TIME`. In the result, `Time` says
- * when the data was set aside, and `At` up to when it has the app's writes.
+ * The whole trees of `names` in a node's answer. In the result, `Time` says when the data was set
+ * aside, and `At` up to when it has the app's writes.
  */
 export function asideIn(
-  answer: AnswerOf<typeof DATA_CALLS["data-aside"]>,
+  trees: readonly NodeTree[],
   NodeID: string,
   names: readonly string[],
 ): Found[] {
-  return answer.Aside.flatMap(
-    ({ id, kind, writtenAt }): Found[] => {
-      const name = nameOfAside(id);
-      const Time = id.slice(name.length + 1);
-      if (!names.includes(name) || !TIME.test(Time)) return [];
-      // The data is as old as its last write, if that was before it was set aside.
-      const At = writtenAt && TIME.test(writtenAt) && writtenAt < Time ? writtenAt : Time;
-      const Kind = kindOfAside(kind);
-      return [{ name, data: { NodeID, Time, At, Kind } }];
-    },
-  );
-}
-
-/** A node reports no kind for data that other data has replaced. */
-function kindOfAside(kind: string | undefined): AsideData["Kind"] {
-  if (kind === undefined) return "replaced";
-  return kind === "moved" ? "moved" : "copy";
+  const usable = trees
+    .filter(({ name, time, isPartial }) => !isPartial && names.includes(name) && TIME.test(time));
+  return usable.map(({ name, time: Time, reason, writtenAt }) => {
+    // The data is as old as its last write, if that was before it was set aside.
+    const At = writtenAt && TIME.test(writtenAt) && writtenAt < Time ? writtenAt : Time;
+    const Kind = reason === "moved" || reason === "replaced" ? reason : "copy";
+    return { name, data: { NodeID, Time, At, Kind } };
+  });
 }
 
 /**

@@ -93,11 +93,10 @@ export class AsideSearch {
     try {
       const found = [];
       for (const batch of inBatches(names, MAX_NAMES_CHARS)) {
-        const call = DATA_CALLS["data-aside"];
-        const answer = await callNode(this.#work.options, node.ID, call, { names: batch }, {
-          signal: limit,
-        });
-        found.push(...asideIn(answer, node.ID, names));
+        const call = DATA_CALLS["kept-trees"];
+        const args = { names: batch, measure: "age" } as const;
+        const answer = await callNode(this.#work.options, node.ID, call, args, { signal: limit });
+        found.push(...asideIn(answer.Trees, node.ID, names));
       }
       return found;
     } catch (error) {

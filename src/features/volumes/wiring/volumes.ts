@@ -13,7 +13,7 @@ import {
   type NodeCalls,
   serveCalls,
 } from "@/src/roles/exchange/node_calls.ts";
-import { AsideTimes, partialAsideIds } from "../receive/adapters/entry_times.ts";
+import { KeptTrees } from "../kept/adapters/kept_trees.ts";
 import { NodeVolumes } from "../node_volumes/node_volumes.adapters.ts";
 import { silentMounts } from "../disks/adapters/silent_mounts.ts";
 import { findStrangers } from "../inventory/adapters/strangers.ts";
@@ -32,7 +32,6 @@ import { openCopyGuard, openDataGuard } from "../guard/open_guards.wiring.ts";
 import { Checkpoints } from "../checkpoints/adapters/checkpoints.ts";
 import { applyEdit, noteCommon, readEdit } from "../set_aside/adapters/left_files.ts";
 import { CHECKPOINT_CALLS } from "../checkpoints/checkpoint_calls.model.ts";
-import { listEmptyData } from "../set_aside/adapters/empty_data.ts";
 import { keepMovedData } from "../set_aside/adapters/entries.ts";
 import { leave, noteAllSent } from "../moves/adapters/moved_away.ts";
 import type { Sources } from "../request_sources.adapters.ts";
@@ -57,9 +56,9 @@ export class OwnVolumes {
   readonly #tasks: Host["tasks"];
   readonly #logger: Host["logger"];
   readonly #checkpoints: Checkpoints;
+  readonly #kept: KeptTrees;
   readonly #startHelper = helperStarter(ownCommand());
   readonly #patches = new PatchSender(this.#startHelper);
-  readonly #asideTimes = new AsideTimes();
   #openBackup: Sources["openBackup"] = () => {
     throw new AssertionError("the feature backups is missing");
   };
@@ -73,6 +72,7 @@ export class OwnVolumes {
     this.#logger = logger;
     this.volumes = new NodeVolumes(engine, dataDir, logger);
     this.#checkpoints = new Checkpoints(this.volumes);
+    this.#kept = new KeptTrees(this.volumes);
     this.guard = openDataGuard(engine, this.volumes, logger);
     this.#composeCopyGuard = openCopyGuard(engine, this.guard, logger);
   }
@@ -179,18 +179,14 @@ export class OwnVolumes {
       "data-unique": (_, { signal }) => this.guard.possiblyLeft(signal),
       "data-users": ({ names }, { signal }) =>
         findStrangers(this.#engine, { names, all: true }, signal),
-      "volume-sizes": async ({ names }, { signal }) => {
-        const [Volumes, Aside] = await Promise.all([
-          volumes.sizes(signal, names),
-          volumes.received.aside(signal),
-        ]);
-        const Empty = listEmptyData(await volumes.engine.ownFolder(signal)).map(({ id }) => id);
-        return { Volumes, Aside, ...(Empty.length > 0 && { Empty }) };
-      },
-      "data-aside": async ({ names }, { signal }) => {
-        const own = await volumes.engine.ownFolder(signal);
-        const Aside = await this.#asideTimes.list(own, names, signal);
-        return { Aside, Partial: partialAsideIds(own, names) };
+      "volume-sizes": async ({ names }, { signal }) => ({
+        Volumes: await volumes.sizes(signal, names),
+      }),
+      "kept-trees": (request, { signal }) => this.#kept.list(request, signal),
+      "kept-archive": async ({ name, time, isLeft }, { signal }) => {
+        if (!isLeft) return await this.#kept.archive(`${name}@${time}`, signal);
+        await this.guard.checkSource([name], signal);
+        return await this.#kept.archiveInPlace(name, signal);
       },
       "moved-expire": ({ names }, { signal }) => volumes.expireMoved(Date.now(), names, signal),
       "moved-keep": async ({ name }, { signal }) =>
@@ -247,7 +243,7 @@ export class OwnVolumes {
       "data-rename": ({ name, to }, { signal }) => renameFolder(volumes, name, to, signal),
       "data-renamed": ({ name, to }, { signal }) => isRenamed(volumes, name, to, signal),
       "volume-label": ({ name, labels }) => volumes.label(name, labels),
-      "data-prune": ({ ids }, { signal }) => volumes.received.removeAside(signal, ids),
+      "data-prune": ({ ids }, { signal }) => this.#kept.prune(ids, signal),
       "volume-image": ({ image, auth }, { signal }) =>
         this.#tasks()?.fetchImage(image, auth, signal),
       "checkpoint": (args, { signal }) => this.#runCheckpointStep(args, signal),

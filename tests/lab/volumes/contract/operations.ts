@@ -1,4 +1,5 @@
 /** Each operation begins with the app on h1, and must end with the same data. */
+import type { KeptTree } from "@/src/features/volumes/kept/kept_tree.model.ts";
 import assert from "node:assert/strict";
 import { until } from "../../../support/until.ts";
 import type { HomeServer } from "../../support/home_server/home_server.ts";
@@ -73,9 +74,10 @@ export const OPERATIONS = {
   async "a volume's restore, from set-aside data and from its backup"(trial: Trial) {
     const { server, subject } = trial;
     for (const name of subject.names) await run(calm(trial), `fleet volume backup ${name}`);
-    const { Aside } = await server.lab.get<{ Aside: { ID: string }[] }>("h1", "/fleet/volumes");
+    const { Kept } = await server.lab.get<{ Kept: KeptTree[] }>("h1", "/fleet/volumes");
     for (const name of subject.names) {
-      const ids = Aside.map(({ ID }) => ID).filter((id) => id.startsWith(`${name}@`));
+      const ids = Kept.filter(({ Name, Reason }) => Name === name && Reason !== "left")
+        .map(({ ID }) => ID);
       await run(trial, `fleet volume restore --yes ${ids.sort().at(-1)}`);
     }
     await subject.expect(server.host("h1"), subject.damaged);

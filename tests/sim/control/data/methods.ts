@@ -127,7 +127,11 @@ export const REASONS: Readonly<Record<string, readonly string[]>> = {
       "stack.cancel-move",
       "stack.plan-backups",
     ],
-  "only writes an entry of the audit log": ["stack.download", "stack.restore-path"],
+  "only writes an entry of the audit log": [
+    "stack.download",
+    "stack.restore-path",
+    "volume.download",
+  ],
   "checks the repository, and changes no task and no volume": [
     "repository.check",
     "repository.cancel-check",

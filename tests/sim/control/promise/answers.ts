@@ -17,17 +17,16 @@ const ANSWERS: Readonly<Record<string, (machine: Machine, query: URLSearchParams
   "backup-stacks": ({ world }) => world.repository.list(),
   "checkpoint": checkpoint,
   "checkpoint-room": () => null,
-  "data-aside": listAside,
   "data-mounts": () => null,
   "data-users": () => [],
   "detached-mounts": () => [],
   "equipment": ({ executor }) => equipmentText(executor.description),
+  "kept-trees": listKept,
   "moved-expire": expireMovedData,
   "update-image": () => [],
   "update-log": () => "cannot start",
   "update-ports": () => ({ Listening: [], Exposed: [] }),
   "volume-drop": dropCopy,
-  "volume-sizes": listAside,
 };
 
 /** The calls that fail on a dead disk. */
@@ -103,8 +102,9 @@ function dropCopy({ disk, asideCopies }: Machine, query: URLSearchParams): null 
   return null;
 }
 
-function listAside({ asideCopies }: Machine): unknown {
-  return { Aside: [...asideCopies.keys()].map((id) => ({ id, bytes: 1 })) };
+function listKept({ asideCopies }: Machine): unknown {
+  const ids = [...asideCopies.keys()].map((id) => id.split("@"));
+  return { Trees: ids.map(([name, time]) => ({ name, time, reason: "replaced" })) };
 }
 
 /** Makes a checkpoint or a set-aside copy the received data, which the shared answer puts in place. */

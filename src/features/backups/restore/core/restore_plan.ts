@@ -26,6 +26,7 @@ import { withoutOldPaths } from "./moved_project.ts";
 import { withoutBadBackups } from "./last_good.ts";
 import type { RestoreToUndo } from "../../records/model/former_state.ts";
 import { versionRefusal } from "@/src/model/upgrade/gate.ts";
+import type { MoveBack } from "@/src/features/volumes/kept/kept_tree.model.ts";
 import { finishedText, isRestoredAlready } from "./finished_restores.ts";
 
 export interface VolumeRestoreRequest {
@@ -45,6 +46,8 @@ export interface RestorePlan {
   readonly finished?: readonly string[];
   /** Set for data that a stack's restore has set aside. The undo of that restore brings all back. */
   readonly undo?: RestoreToUndo;
+  /** Set for data that was left behind. This move takes the place of a restore. */
+  readonly moveBack?: MoveBack;
 }
 
 /**

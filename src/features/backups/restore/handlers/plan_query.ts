@@ -7,7 +7,8 @@ import { planRestores, type RestorePlan } from "../core/restore_plan.ts";
 import type { Snapshot } from "../../records/model/snapshot.ts";
 import type { Backend } from "@/src/api/backend.ts";
 import { chosenSnapshot, snapshotsOf } from "../../repository/handlers/read_repository.ts";
-import { ASIDE, asidePlan } from "./find_aside.ts";
+import { asidePlan } from "./find_aside.ts";
+import { KEPT_ID } from "@/src/features/volumes/kept/kept_tree.model.ts";
 import { folderMoves, presentName, withPresentPaths } from "../core/moved_snapshots.ts";
 
 interface PlanQuery {
@@ -24,7 +25,7 @@ export async function planOf(
   { names: given, snapshotPrefix, ...target }: PlanQuery,
   signal: AbortSignal,
 ): Promise<RestorePlan & { readonly snapshots: readonly Snapshot[] }> {
-  if (given.some((name) => ASIDE.test(name))) {
+  if (given.some((name) => KEPT_ID.test(name))) {
     checkAsideIsAlone(given, snapshotPrefix);
     return { ...await asidePlan(backend, given[0]!, target.nodeId, signal), snapshots: [] };
   }

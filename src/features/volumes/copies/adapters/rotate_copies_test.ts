@@ -8,9 +8,9 @@ import { contentOf } from "../../content/data_facts.adapters.ts";
 import { exists, namesIn } from "../../disks/adapters/folders.ts";
 import { keyOf } from "../../disks/adapters/own_folder.ts";
 import { listAside, newAside } from "../../set_aside/adapters/entries.ts";
-import { leftoverSource } from "../../receive/adapters/leftover_source.ts";
+import { keptSource } from "../../kept/adapters/kept_source.ts";
 import { keepCopies } from "./rotate_copies.ts";
-import { adopt } from "@/tests/support/received_data.ts";
+import { adopt, prune } from "@/tests/support/received_data.ts";
 
 const withRsync = needing("rsync");
 const { signal } = new AbortController();
@@ -107,7 +107,7 @@ test("emptied data is reported until it is back, and its copy shares the rest", 
 test("a prune of the last good copy ends the loss", async (standby) => {
   await standby.copy("echo key >main/key; touch -d '1 year ago' main/key");
   assert.deepEqual(await standby.copy("rm main/key"), ["main emptied"]);
-  await standby.node.received.removeAside(signal, [standby.aside("main")[0]!.id]);
+  await prune(standby.node, [standby.aside("main")[0]!.id]);
   assert.deepEqual(await standby.copy(), []);
 });
 
@@ -230,7 +230,7 @@ test("no write after a failover reaches a large last good copy", async (standby)
   assert.equal(Deno.statSync(`${path}/film`).size, 1025 * 1024 ** 2);
   await standby.sh(`cmp main/notes ${path}/notes; cmp main/app.db ${path}/app.db`);
   assert.deepEqual(namesIn(path).sort(), ["app.db", "film", "notes", "photo"]);
-  assert.ok(leftoverSource(standby.own, new Map([[live, id]])).origins.has(live));
+  assert.ok(keptSource(standby.own, new Map([[live, id]])).origins.has(live));
 });
 
 test("nor does it reach the large copies from before a loss that has ended", async (standby) => {

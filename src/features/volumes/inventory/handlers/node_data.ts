@@ -17,7 +17,7 @@ import { isUnlisted, nameBatches } from "@/src/model/data/task_data.ts";
 import type { Stranger } from "@/src/model/data/stranger.ts";
 import type { NodeData } from "@/src/model/data/volume.ts";
 import { asideIn, goneNames, withCompanions } from "../../set_aside/entry_lists.core.ts";
-import { DATA_CALLS } from "../../jobs/data_calls.model.ts";
+import { DATA_CALLS, type NodeTree } from "../../jobs/data_calls.model.ts";
 import type { View } from "@/src/model/view.ts";
 
 /**
@@ -35,7 +35,7 @@ export const nodesData = (backend: Backend, signal: AbortSignal): NodesData => (
     return answers;
   },
   strangers: (question) => askNodes(backend, question, signal, listStrangers),
-  setAside: (question) => askNodes(backend, question, signal, listSetAsideIds),
+  setAside: (question) => askNodes(backend, question, signal, listKeptIds),
   async remove(name, nodeId) {
     const args = { name, afterTasks: true };
     const options = { signal: AbortSignal.any([signal, AbortSignal.timeout(REMOVE_TIMEOUT_MS)]) };
@@ -129,9 +129,9 @@ async function recordSetAsideData(
   signal: AbortSignal,
 ): Promise<void> {
   const { value: losses } = await backend.read((view) => newLosses(view, question), signal);
-  const answers = await askNodes(backend, losses, signal, listSetAside);
-  // Each node has answered with one list for each batch of names.
-  const entries = [...answers.values()].flat().flatMap(({ whole }) => whole);
+  const answers = await askNodes(backend, losses, signal, listKept);
+  const names = losses.map(({ name }) => name);
+  const entries = [...answers].flatMap(([nodeId, trees]) => asideIn(trees, nodeId, names));
   const lists = [...Map.groupBy(entries, ({ name }) => name)]
     .map(([name, found]) => ({ name, aside: found.map(({ data }) => data) }));
   if (lists.length > 0) await backend.call("volume.aside", { lists }, signal);
@@ -150,22 +150,23 @@ function newLosses(view: View, question: Question): Question {
   return withCompanions(view, lost).map((name) => ({ name, nodeIds }));
 }
 
-function listSetAside(backend: Backend, { nodeId, names, signal }: NodeRequest) {
-  const call = DATA_CALLS["data-aside"];
-  return Promise.all(
-    nameBatches(names).map(async (batch) => {
-      const answer = await callNode(nodeLink(backend), nodeId, call, { names: batch }, { signal });
-      return { whole: asideIn(answer, nodeId, batch), partialIds: answer.Partial ?? [] };
-    }),
+async function listKept(
+  backend: Backend,
+  { nodeId, names, signal }: NodeRequest,
+): Promise<NodeTree[]> {
+  const call = DATA_CALLS["kept-trees"];
+  const answers = await Promise.all(
+    nameBatches(names).map((batch) =>
+      callNode(nodeLink(backend), nodeId, call, { names: batch, measure: "age" }, { signal })
+    ),
   );
+  return answers.flatMap(({ Trees }) => Trees).filter(({ name }) => names.includes(name));
 }
 
-async function listSetAsideIds(backend: Backend, request: NodeRequest): Promise<string[]> {
-  const batches = await listSetAside(backend, request);
-  return batches.flatMap(({ whole, partialIds }) => [
-    ...whole.map(({ name, data }) => `${name}@${data.Time}`),
-    ...partialIds,
-  ]);
+async function listKeptIds(backend: Backend, request: NodeRequest): Promise<string[]> {
+  const trees = await listKept(backend, request);
+  return trees.filter(({ reason }) => reason !== "unfinished")
+    .map(({ name, time }) => `${name}@${time}`);
 }
 
 /** The node's containers outside fleet that mount the data. */

@@ -1,6 +1,6 @@
 /**
  * Answers `GET /fleet/volumes`. The rows come from the store, and the nodes add the sizes, their
- * set-aside data and the volumes that they have not reported yet.
+ * kept trees and the volumes that they have not reported yet.
  */
 import { nodeLink } from "@/src/api/node_answer.ts";
 import { messageOf } from "@/src/base/errors.ts";
@@ -11,10 +11,10 @@ import { withDrainMoves } from "../../moves/core/listed_drain_moves.ts";
 import { DATA_CALLS } from "../../jobs/data_calls.model.ts";
 import type { Backend } from "@/src/api/backend.ts";
 import { foldersForRequest } from "../../inventory/handlers/data_name.ts";
-import { asideRows } from "./leftover_routes.ts";
+import { leftTrees, reportedTrees } from "../../kept/kept_trees.core.ts";
 import type { ListedVolume } from "../../inventory/volume_list.model.ts";
 import { nodesWithVolumes } from "../../inventory/core/volume_users.ts";
-import { type AsideVolume, nameOfAside } from "../../set_aside/aside_volume.model.ts";
+import type { KeptTree } from "../../kept/kept_tree.model.ts";
 import { looseBoolean, plainText } from "@/src/api/routes/query.ts";
 import { type Route, route } from "@/src/api/routes/route.ts";
 
@@ -56,6 +56,7 @@ function storedRows(view: View, { drain }: ListQuery): readonly ListedVolume[] {
 async function measuredVolumes(backend: Backend, query: ListQuery, caller: AbortSignal) {
   const { value: stored } = await backend.read((view) => ({
     rows: storedRows(view, query),
+    left: leftTrees(view),
     nodes: nodesWithVolumes(view),
     names: new Set(Array.from(view.all("volume"), ({ ID }) => ID)),
   }), caller);
@@ -63,28 +64,36 @@ async function measuredVolumes(backend: Backend, query: ListQuery, caller: Abort
   const nodes = query.brief ? [] : stored.nodes;
   const rows = new Map(stored.rows.map((row) => [rowKey(row.NodeID, row.Name), row]));
   const isListed = (name: string) => !query.onlyRecorded || stored.names.has(name);
-  const aside: AsideVolume[] = [];
+  const kept: KeptTree[] = [];
   const problems: string[] = [];
   await Promise.all(nodes.map(async (node) => {
     try {
-      const answer = await askForSizes(backend, node, stored.rows, signal);
-      for (const measured of answer.Volumes.filter(({ name }) => isListed(name))) {
+      const [{ Volumes }, trees] = await Promise.all([
+        askForSizes(backend, node, stored.rows, signal),
+        askForTrees(backend, node, signal),
+      ]);
+      for (const measured of Volumes.filter(({ name }) => isListed(name))) {
         const key = rowKey(node.id, measured.name);
         rows.set(key, withSize(rows.get(key) ?? unreportedRow(measured.name, node), measured));
       }
-      if (answer.Aside.length === 0) return;
-      const { value: entries } = await backend.read((view) => asideRows(view, node, answer));
-      aside.push(...entries.filter(({ ID }) => isListed(nameOfAside(ID))));
+      kept.push(...trees.filter(({ Name }) => isListed(Name)));
     } catch (error) {
       // The node's own words can be about any of its data.
       const reason = query.onlyRecorded ? "its data could not be measured" : messageOf(error);
       problems.push(`${node.name}: ${reason}`);
     }
   }));
+  // Data that was left behind is still a volume of its node, so it is in both lists.
+  for (const tree of stored.left) {
+    const key = rowKey(tree.NodeID, tree.Name);
+    const row = rows.get(key);
+    if (row) rows.set(key, { ...row, KeptID: tree.ID });
+    kept.push({ ...tree, Bytes: row?.Bytes });
+  }
   const sortKey = ({ Name, Node }: ListedVolume) => `${Name} ${Node}`;
   return {
     Volumes: [...rows.values()].sort((a, b) => sortKey(a) < sortKey(b) ? -1 : 1),
-    Aside: aside.sort((a, b) => a.ID < b.ID ? -1 : 1),
+    Kept: kept.sort((a, b) => `${a.ID} ${a.Node}` < `${b.ID} ${b.Node}` ? -1 : 1),
     Problems: problems.sort(),
   };
 }
@@ -101,6 +110,18 @@ function askForSizes(
   const ownNames = rows.filter(({ NodeID }) => NodeID === node.id).map(({ Name }) => Name);
   const args = { names: foldersForRequest(ownNames) };
   return callNode(nodeLink(backend), node.id, DATA_CALLS["volume-sizes"], args, { signal });
+}
+
+async function askForTrees(
+  backend: Backend,
+  node: NamedNode,
+  signal: AbortSignal,
+): Promise<KeptTree[]> {
+  const call = DATA_CALLS["kept-trees"];
+  const args = { measure: "size" } as const;
+  const { Trees } = await callNode(nodeLink(backend), node.id, call, args, { signal });
+  if (Trees.length === 0) return [];
+  return (await backend.read((view, nowMs) => reportedTrees(view, node.id, Trees, nowMs))).value;
 }
 
 function withSize(

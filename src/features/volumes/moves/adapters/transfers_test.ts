@@ -10,7 +10,7 @@ import type { Quiet } from "../../freeze/adapters/consistent_reads.ts";
 import { keepMovedData } from "../../set_aside/adapters/entries.ts";
 import { noteLastPass } from "../../set_aside/adapters/sent_notes.ts";
 import { leave, noteAllSent } from "./moved_away.ts";
-import { adopt, putBack } from "@/tests/support/received_data.ts";
+import { adopt, keptOn, prune, putBack } from "@/tests/support/received_data.ts";
 import { PatchPair } from "@/tests/support/patch_pair.ts";
 
 const withMounts = needing("mount rights", "rsync", "python3");
@@ -50,7 +50,7 @@ function worldIn(root: string) {
   /** The id of the set-aside or previous copy with this number. */
   const idOf = async (name: string, moment: number) => {
     const hour = new Date(moment * HOUR_MS).toISOString().slice(0, 13);
-    const aside = await target.received.aside(signal);
+    const aside = await keptOn(target);
     return aside.find(({ id }) => id.startsWith(`${name}@${hour}`))!.id;
   };
   const place = (name: string) => `${own}/copies/${keyOf(own, name)}`;
@@ -125,10 +125,10 @@ withMounts.test("the previous copy is kept, and can be put back", () =>
       await sh(`printf ${text} >${data}/f`);
       await copy(data);
     }
-    assert.deepEqual(await target.received.removeAside(signal), []);
+    assert.deepEqual(await prune(target), []);
     const id = await idOf(data, 2);
-    const aside = await target.received.aside(signal);
-    assert.deepEqual(aside.map((each) => [each.id, each.kind]), [[id, "previous"]]);
+    const aside = await keptOn(target);
+    assert.deepEqual(aside.map((each) => [each.id, each.reason]), [[id, "previous"]]);
     await putBack(target, data, id);
     assert.equal(read(`${data}/f`), "2nd");
   }));
@@ -148,7 +148,7 @@ for (
       await sh(`cd ${data}; ${loss}`);
       await copy(name);
       await copy(name);
-      await target.received.removeAside(signal);
+      await prune(target);
       await target.expire(Date.now() + 2 * MOVED_KEPT_MS, signal);
       await putBack(target, name, await idOf(name, 1));
       assert.equal(read(`${name}/1`), "good");
@@ -192,9 +192,9 @@ withMounts.test("if one folder is emptied and filled anew, the old copies of all
     await copy(...names);
     await sh(`cd ${data}; rm db/*; ${fill("init")}`);
     await copy(...names);
-    const aside = await target.received.aside(signal);
+    const aside = await keptOn(target);
     assert.deepEqual(
-      aside.map(({ id, kind }) => [id, kind]),
+      aside.map(({ id, reason }) => [id, reason]),
       [[await idOf(names[0]!, 1), "copy"], [await idOf(names[1]!, 1), "copy"]],
     );
     await putBack(target, names[0]!, aside[0]!.id);
@@ -240,12 +240,12 @@ for (
       const counts = [];
       for (const afterMs of [MOVED_KEPT_MS - 600_000, MOVED_KEPT_MS]) {
         for (const node of [source, target]) {
-          const countBefore = (await node.received.aside(signal)).length;
+          const countBefore = (await keptOn(node)).length;
           await node.expire(Date.now() + afterMs, signal);
           await node.expireMoved(Date.now() + afterMs, [name], signal);
-          assert.equal((await node.received.aside(signal)).length, countBefore);
+          assert.equal((await keptOn(node)).length, countBefore);
           await node.expireMoved(Date.now() + afterMs, [], signal);
-          counts.push((await node.received.aside(signal)).length);
+          counts.push((await keptOn(node)).length);
         }
       }
       assert.deepEqual(counts, [1, 1, 0, 1]);
@@ -268,8 +268,7 @@ async function moveIn(
   await target.received.adoptAll("replace", "incoming", request, signal);
 }
 
-const kindsAside = async (node: NodeVolumes) =>
-  (await node.received.aside(signal)).map(({ kind }) => kind ?? "unique");
+const keptReasons = async (node: NodeVolumes) => (await keptOn(node)).map(({ reason }) => reason);
 
 Deno.test("a move replaces a photo on its target only if it may, and keeps it for good", () =>
   withNodes(async (world) => {
@@ -282,9 +281,9 @@ Deno.test("a move replaces a photo on its target only if it may, and keeps it fo
     await assert.rejects(moveIn(world, { name }), { facts: { dataInTheWay: [name] } });
     assert.deepEqual([namesIn(name), read(`${name}/2027/new.jpg`)], [["2027"], "photo"]);
     await moveIn(world, { name }, false);
-    await target.received.removeAside(signal);
+    await prune(target);
     await target.expireMoved(Date.now() + 2 * MOVED_KEPT_MS, [], signal);
-    assert.deepEqual([read(`${name}/f`), await kindsAside(target)], ["moved", ["unique"]]);
+    assert.deepEqual([read(`${name}/f`), await keptReasons(target)], ["moved", ["replaced"]]);
   }));
 
 Deno.test("data that is unchanged since a move has sent it is no obstacle, and expires", () =>
@@ -305,10 +304,10 @@ Deno.test("data that is unchanged since a move has sent it is no obstacle, and e
     await assert.rejects(moveIn(world, { name, sentAs: "m" }), /other files are in/);
     await send();
     await moveIn(world, { name, sentAs: "m" });
-    assert.deepEqual(await kindsAside(target), ["moved"]);
+    assert.deepEqual(await keptReasons(target), ["moved"]);
     keepMovedData(world.own, name);
     await target.expireMoved(Date.now() + 2 * MOVED_KEPT_MS, [], signal);
-    assert.deepEqual(await kindsAside(target), ["unique"]);
+    assert.deepEqual(await keptReasons(target), ["replaced"]);
   }));
 
 Deno.test("an unchanged project is no obstacle after a reboot, and never expires", () =>
@@ -329,7 +328,7 @@ Deno.test("an unchanged project is no obstacle after a reboot, and never expires
     await assert.rejects(moveBack(), /other files are in/);
     await sendAndReboot([name]);
     await moveBack();
-    assert.deepEqual([read(`${name}/f`), await kindsAside(target)], ["moved", ["unique"]]);
+    assert.deepEqual([read(`${name}/f`), await keptReasons(target)], ["moved", ["replaced"]]);
   }));
 
 withMounts.test("a file that arrives on the source during the last pass stays in its place", () =>
@@ -361,7 +360,7 @@ needing("mount rights", "mkfs.ext4").test(
       assert.equal(await stateNow(), "unique");
       await leave(source, name, "m", signal);
       await source.expireMoved(Date.now() + 2 * MOVED_KEPT_MS, [], signal);
-      assert.deepEqual([await stateNow(), await kindsAside(source)], ["none", ["unique"]]);
+      assert.deepEqual([await stateNow(), await keptReasons(source)], ["none", ["replaced"]]);
     }),
 );
 

@@ -30,7 +30,6 @@ import { Swaps } from "../../replace/adapters/swaps.ts";
 import type { PartResult, ReplaceRequest, ReplaceStep } from "../../replace/model/replacement.ts";
 import type { Faults } from "@/src/base/faults.ts";
 import { adoptionJob } from "./adoption_job.ts";
-import { deleteLeftovers, type ListedAside, measureLeftovers } from "./leftover_data.ts";
 
 type Adoption =
   & Pick<ReplaceRequest, "at" | "parts" | "sparesUnique">
@@ -43,15 +42,15 @@ type Adoption =
 export class ReceivedData {
   readonly replacer: Replacer;
   readonly fetcher: DataFetcher;
+  readonly stores: Stores;
   readonly earlySeparation = new EarlySeparation();
   readonly #faults: Faults | undefined;
-  readonly #stores: Stores;
 
   constructor(engine: EngineVolumes, data: LocalData, faults?: Faults) {
     this.#faults = faults;
     this.replacer = new Replacer(engine, data, new Swaps(engine, faults));
-    this.#stores = new Stores(this.replacer.swaps);
-    this.fetcher = new DataFetcher(this.#stores, this.replacer, data);
+    this.stores = new Stores(this.replacer.swaps);
+    this.fetcher = new DataFetcher(this.stores, this.replacer, data);
   }
 
   /**
@@ -71,7 +70,7 @@ export class ReceivedData {
     const run = (signal: AbortSignal) => this.replacer.run(step, job, signal);
     if (step === "plan") return await run(caller);
     return await this.earlySeparation
-      .whilePaused(() => this.#stores.withLocks(job.names, store, caller, run));
+      .whilePaused(() => this.stores.withLocks(job.names, store, caller, run));
   }
 
   /**
@@ -83,16 +82,16 @@ export class ReceivedData {
     caller: AbortSignal,
     work: (signal: AbortSignal) => Promise<T>,
   ): Promise<T> {
-    if (this.#stores.isRunning(`incoming ${name}`)) {
+    if (this.stores.isRunning(`incoming ${name}`)) {
       throw new FleetError("conflict", `${dataTitle(name)} is being restored: wait for that`);
     }
-    return this.#stores.withLock(name, "incoming", caller, work);
+    return this.stores.withLock(name, "incoming", caller, work);
   }
 
   /** Whether the job has changed no data. Cancels its running step, so the answer stays true. */
   isUntouched(job: Pick<Replacement, "at" | "names">, caller: AbortSignal): Promise<boolean> {
     const ask = (signal: AbortSignal) => this.replacer.isUntouched(job, signal);
-    return this.#stores.withLocks(job.names, "incoming", caller, ask);
+    return this.stores.withLocks(job.names, "incoming", caller, ask);
   }
 
   /**
@@ -109,7 +108,7 @@ export class ReceivedData {
       for (const name of names) await this.drop(name, "copies", signal, mayBeLastCopy);
     };
     const results = await this.replace(step, { ...job, names, beforeSwap }, signal);
-    const own = await this.#stores.ownFolder(signal);
+    const own = await this.stores.ownFolder(signal);
     // A name without a result was restored by an earlier call.
     return job.names.map((name) =>
       results.find((result) => result.name === name) ?? earlierResult(own, name, job.at)
@@ -147,7 +146,7 @@ export class ReceivedData {
     const { at, parts, pathsOfOtherApps = [] } = request;
     const directories = new Map<string, string>();
     for (const { name } of parts) {
-      directories.set(name, await this.#stores.directory(store, name, signal));
+      directories.set(name, await this.stores.directory(store, name, signal));
     }
     const endCopy = (name: string, directory: string) => this.#endCopy(name, directory, signal);
     const job = adoptionJob(store, { at, parts }, directories, endCopy);
@@ -162,7 +161,7 @@ export class ReceivedData {
       signal,
       store,
     );
-    const own = await this.#stores.ownFolder(signal);
+    const own = await this.stores.ownFolder(signal);
     for (const aside of spareNames.length > 0 ? listAside(own) : []) {
       if (spareNames.some((name) => aside.id === `${name}@${at}`)) amendNote(aside, movedNote());
     }
@@ -177,7 +176,7 @@ export class ReceivedData {
 
   /** Says for each of the `parts` what a move would find in its place. */
   async presentData(parts: readonly ArrivingPart[], signal: AbortSignal): Promise<PresentData> {
-    const own = await this.#stores.ownFolder(signal);
+    const own = await this.stores.ownFolder(signal);
     const found: PresentData[number][] = [];
     for (const part of parts) {
       const { name } = part;
@@ -219,7 +218,7 @@ export class ReceivedData {
    * Whether the job that started at `at` has finished the latest adoption of this incoming data.
    */
   async isAdopted(name: string, at: string, signal: AbortSignal): Promise<boolean> {
-    return readNote(marker(await this.#stores.directory("incoming", name, signal), "adopted")) ===
+    return readNote(marker(await this.stores.directory("incoming", name, signal), "adopted")) ===
       at;
   }
 
@@ -241,8 +240,8 @@ export class ReceivedData {
    * @param isLast the copy may be the last one of its data, so it is set aside and not deleted
    */
   async drop(name: string, store: Store, caller: AbortSignal, isLast = false): Promise<void> {
-    await this.#stores.withLock(name, store, caller, async (signal) => {
-      const directory = await this.#stores.directory(store, name, signal);
+    await this.stores.withLock(name, store, caller, async (signal) => {
+      const directory = await this.stores.directory(store, name, signal);
       if (isLast) await setCopyAside(ownOf(directory), name, directory);
       else await removeCopy(directory);
     });
@@ -256,7 +255,7 @@ export class ReceivedData {
   ): Promise<CopyStates> {
     const copies: { name: string; directory: string }[] = [];
     for (const name of names) {
-      copies.push({ name, directory: await this.#stores.directory("copies", name, signal) });
+      copies.push({ name, directory: await this.stores.directory("copies", name, signal) });
     }
     const Copies: CopyStates["Copies"][number][] = [];
     for (const { name, directory } of copies) {
@@ -267,27 +266,17 @@ export class ReceivedData {
     return { Copies, Lost: lossesOf(copies) };
   }
 
-  /** Lists the set-aside data, earlier copies and unfinished transfers, with their sizes. */
-  aside(signal: AbortSignal): Promise<ListedAside[]> {
-    return measureLeftovers(this.#stores, signal);
-  }
-
-  /** Deletes entries of {@link aside}, or a default choice of them. Returns the deleted ids. */
-  removeAside(signal: AbortSignal, ids?: readonly string[]): Promise<string[]> {
-    return deleteLeftovers(this.#stores, signal, ids);
-  }
-
   /**
    * Finishes the renames that a kill or a power cut has interrupted. `ownFolder` does that before
    * it returns the folder.
    */
   async finishInterruptedRenames(signal: AbortSignal): Promise<void> {
-    await this.#stores.ownFolder(signal);
+    await this.stores.ownFolder(signal);
   }
 
   /** @throws FleetError unavailable while some of the data is half replaced */
   async checkWhole(names: readonly string[], signal: AbortSignal): Promise<void> {
-    const own = await this.#stores.ownFolder(signal);
+    const own = await this.stores.ownFolder(signal);
     this.replacer.swaps.checkWhole(names);
     checkOutcomes(own, names);
   }

@@ -1,4 +1,4 @@
-/** `fleet volume prune` and `fleet volume ls`, with the real routes. */
+/** Kept trees in `fleet volume ls`, `prune` and `restore`, with the real routes. */
 import assert from "node:assert/strict";
 import { runCli } from "@/cli/main.ts";
 import { FakeAgent } from "@/cli/testing/fake_agent.ts";
@@ -8,10 +8,13 @@ import { resultLines } from "@/src/base/http/result_lines.ts";
 import { Transaction } from "@/src/core/store/transaction.ts";
 import type { ExchangeRequest } from "@/src/model/calls/exchange.ts";
 import type { VolumePlace } from "@/src/model/data/volume.ts";
+import { writeTar } from "@/src/base/tar_stream.ts";
+import type { NodeTree } from "@/src/features/volumes/jobs/data_calls.model.ts";
 import { api } from "../cluster_api.ts";
 import { OWN_LEVELS } from "@/src/model/upgrade/format.ts";
 
 const AT = "2026-11-19T08:00:00.000Z";
+const LEFT_AT = "2026-11-20T08:00:00.000Z";
 const HOME = { NodeID: "node1", Users: [{ Slot: "db.1", At: AT }] };
 const idOf = (name: string) => `${name}@${AT}`;
 const DB = idOf("db");
@@ -19,27 +22,46 @@ const NOTES = idOf("/srv/notes");
 const PREVIOUS = idOf("web");
 const GOOD = idOf("wiki");
 
-/** One node with the volume `db`, the folder `/srv/notes`, and four leftovers. */
-function world(kindOfNotes: { kind?: string } = { kind: "moved" }) {
-  let Aside = [
-    { id: DB, kind: "moved", until: "2026-11-26T08:00:00.000Z" },
-    { id: NOTES, ...kindOfNotes },
-    { id: PREVIOUS, kind: "previous" },
-    { id: GOOD, kind: "copy" },
-  ].map((each) => ({ ...each, bytes: 1024 }));
+/** One node with the volume `db`, the folder `/srv/notes`, and four kept trees. */
+function world(notes: Partial<NodeTree> = { reason: "moved" }) {
+  let Trees = [
+    { name: "db", reason: "moved", until: "2026-11-26T08:00:00.000Z" },
+    { name: "/srv/notes", reason: "replaced", ...notes },
+    { name: "web", reason: "previous" },
+    { name: "wiki", reason: "copy" },
+  ].map((each) => ({ time: AT, bytes: 1024, ...each }));
+  /** The calls that remove a volume or send an archive. */
+  const calls: string[] = [];
   const answer = ({ pathname, searchParams }: URL) => {
     const texts = (key: string): string[] => JSON.parse(searchParams.get(key) ?? "[]");
+    if (pathname === "/kept-trees") return { Trees };
+    if (pathname === "/volume-remove") return void calls.push(`remove ${searchParams}`);
     if (pathname === "/volume-sizes") {
-      const Volumes = texts("names").map((name) => ({ name, bytes: 2048, createdAt: "" }));
-      return { Volumes, Aside };
+      return { Volumes: ["db", ...texts("names")].map((name) => ({ name, bytes: 2048 })) };
     }
-    Aside = Aside.filter(({ id }) => pathname === "/data-prune" && !texts("ids").includes(id));
+    assert.equal(pathname, "/data-prune");
+    Trees = Trees.filter(({ name }) => !texts("ids").includes(idOf(name)));
     return texts("ids");
   };
-  const exchange = ({ path }: ExchangeRequest) =>
-    Promise.resolve(
-      answerConnection(resultLines(() => Promise.resolve(answer(new URL(path, "http://node"))))),
-    );
+  const archive = ({ searchParams }: URL) => {
+    calls.push(`archive ${searchParams.get("name")} ${searchParams.get("isLeft")}`);
+    const file = {
+      path: "db/rows",
+      type: "file",
+      size: 1,
+      mode: 0,
+      uid: 0,
+      gid: 0,
+      mtime: 0,
+    } as const;
+    const body = writeTar([{ ...file, body: [new Uint8Array(1)] }]);
+    return { status: 200, contentType: "application/octet-stream", body };
+  };
+  const exchange = ({ path }: ExchangeRequest) => {
+    const url = new URL(path, "http://node");
+    if (url.pathname === "/kept-archive") return Promise.resolve(answerConnection(archive(url)));
+    return Promise.resolve(answerConnection(resultLines(() => Promise.resolve(answer(url)))));
+  };
   const { app, store } = api({ backend: { exchange } });
   const write = (change: (tx: Transaction) => void) => {
     const tx = new Transaction(store, Date.now());
@@ -71,18 +93,30 @@ function world(kindOfNotes: { kind?: string } = { kind: "moved" }) {
     );
   /** With a `reply`, the command runs on a terminal. `reply` runs when the command asks. */
   const fleet = async (args: string[], reply?: (question: string) => string) => {
-    await using agent = new FakeAgent(({ method, path, body }) => send(method, path, body));
+    await using agent = new FakeAgent(({ method, path, query, body }) =>
+      send(method, `${path}?${new URLSearchParams(query)}`, body)
+    );
     const env = new FakeEnvironment({ variables: { FLEET_HOST: agent.host }, isTTY: !!reply });
     const readLine = ({ prompt }: { prompt: string }) => Promise.resolve(reply!(prompt));
     Object.defineProperty(env, "stdin", { value: { ...env.stdin, readLine } });
     const code = await runCli(["volume", ...args], env);
-    return { code, out: env.out.text, err: env.err.text };
+    return { code, out: env.out.text, err: env.err.text, saved: Object.keys(env.written) };
   };
-  return { fleet, send, setPlace, write, store, left: () => Aside.map(({ id }) => id) };
+  /** The slot goes on with other data on the new node h2, as after a failover. */
+  const leaveBehind = (name: string) =>
+    write((tx) => {
+      const node = tx.get("node", "node1")!;
+      const Description = { ...node.Description, Hostname: "h2" };
+      tx.create("node", { ...node, ID: "node2", Description });
+      const newer = { NodeID: "node2", Users: [{ Slot: "db.1", At: LEFT_AT }] };
+      tx.update("volume", { ...tx.get("volume", name)!, Places: [HOME, newer] });
+    });
+  const left = () => Trees.map(({ name }) => idOf(name));
+  return { fleet, send, setPlace, write, store, left, leaveBehind, calls };
 }
 
 /** A request for these entries, none of which a person has named. */
-const unnamed = (ids: readonly string[]) => ({ Aside: ids.map((ID) => ({ ID, Node: "h1" })) });
+const unnamed = (ids: readonly string[]) => ({ Trees: ids.map((ID) => ({ ID, NodeID: "node1" })) });
 
 Deno.test("a prune lists what it deletes, before it asks and afterwards", async () => {
   const { fleet, left } = world();
@@ -92,7 +126,7 @@ Deno.test("a prune lists what it deletes, before it asks and afterwards", async 
   assert.equal(left().length, 4);
   const { out } = await fleet(["prune", "/srv/notes"], () => "y");
   assert.equal(out, `Deleted ${NOTES} on h1 (1KiB)\n`);
-  assert.match((await fleet(["prune", "db", "typo"])).err, /nothing of typo is set aside/);
+  assert.match((await fleet(["prune", "db", "typo"])).err, /no old data of typo is kept/);
   assert.deepEqual(left(), [DB, PREVIOUS, GOOD]);
 });
 
@@ -106,7 +140,7 @@ Deno.test("without a terminal and without --yes, a prune deletes nothing", async
   assert.equal(left().length, 4);
 });
 
-for (const kind of [{}, { kind: "changes" }, { kind: "of-a-later-version" }]) {
+for (const kind of [{}, { isPartial: true }]) {
   Deno.test(`replaced data with ${JSON.stringify(kind)} is marked, and goes only by its id`, async () => {
     const { fleet, send, left } = world(kind);
     assert.match((await fleet(["ls"])).out, /^.srv.notes@.* writes that exist nowhere else$/m);
@@ -137,12 +171,76 @@ Deno.test("an id that two nodes have deletes such data only on the node that a p
   assert.equal(out, `Deleted ${NOTES} on h2 (1KiB)\n`);
 });
 
-Deno.test("the list marks data that its service has left behind", async () => {
-  const { fleet, write } = world();
-  const newer = { NodeID: "node2", Users: [{ Slot: "db.1", At: "2026-11-20T08:00:00.000Z" }] };
-  write((tx) => tx.update("volume", { ...tx.get("volume", "db")!, Places: [HOME, newer] }));
-  const marked = (await fleet(["ls"])).out.match(/^.* left behind; may have writes.*$/gm);
-  assert.deepEqual(marked?.map((line) => line.split(/ +/, 2)), [["db", "h1"]]);
+Deno.test("data that its service has left behind is listed once, and pruned only by its id", async () => {
+  const { fleet, send, leaveBehind, calls, store } = world();
+  leaveBehind("db");
+  const id = `db@${LEFT_AT}`;
+  const { out } = await fleet(["ls"]);
+  const marked = out.match(/^.* left behind.*; may have writes.*$/gm);
+  assert.deepEqual(marked?.map((line) => line.split(/ +/, 3)), [[id, "h1", "2KiB"]]);
+  assert.deepEqual(out.match(/^db +h\d/gm)?.map((line) => line.slice(-2)), ["h2"]);
+
+  assert.ok(
+    (await fleet(["prune", "-y"])).err.includes(`to delete it: fleet volume prune ${id}\n`),
+  );
+  await send("POST", "/fleet/volumes/prune-listed", unnamed([id]));
+  assert.deepEqual(calls, []);
+  assert.equal((await fleet(["prune", "-y", id])).out, `Deleted ${id} on h1 (2KiB)\n`);
+  assert.deepEqual(calls, ["remove name=db"]);
+  assert.deepEqual(store.get("volume", "db")!.Places.map(({ NodeID }) => NodeID), ["node2"]);
+});
+
+Deno.test("a prune spares left-behind data that tasks use again when it is confirmed", async () => {
+  const { fleet, leaveBehind, setPlace, calls } = world();
+  leaveBehind("db");
+  const { code } = await fleet(["prune", `db@${LEFT_AT}`], () => (setPlace({}), "y"));
+  assert.deepEqual([code, calls], [1, []]);
+});
+
+Deno.test("no prune deletes a folder that was left behind", async () => {
+  const { fleet, send, leaveBehind, calls } = world();
+  leaveBehind("/srv/notes");
+  const ID = `/srv/notes@${LEFT_AT}`;
+  assert.match((await fleet(["prune", "-y", ID])).err, /delete \/srv\/notes on h1 yourself/);
+  await send("POST", "/fleet/volumes/prune-listed", {
+    Trees: [{ ID, NodeID: "node1", Named: true }],
+  });
+  assert.deepEqual(calls, []);
+});
+
+Deno.test("left-behind data comes back by a move to the node of its tasks", async () => {
+  const { fleet, leaveBehind, store } = world();
+  leaveBehind("db");
+  const { code, err } = await fleet(["restore", "--dry-run", `db@${LEFT_AT}`]);
+  assert.match(err, /^The data that was left behind in db moves from h1 to h2,/);
+  assert.match((await fleet(["restore", `db@${LEFT_AT}`])).err, /add --yes to confirm/);
+  assert.deepEqual([code, store.get("volume", "db")!.Move], [0, undefined]);
+});
+
+Deno.test("--to saves one node's tree, and checks all ids first", async () => {
+  const { fleet, leaveBehind, calls } = world();
+  leaveBehind("db");
+  const save = (...args: string[]) => fleet(["restore", "--to", "/out", ...args]);
+  const id = `db@${LEFT_AT}`;
+  assert.match((await save("db")).err, /--to takes only NAME@TIME/);
+  assert.match((await save(id, idOf("typo"))).err, /no ready node has typo@/);
+  assert.match((await save(DB)).err, /is on h1, h2: name one with --node/);
+  assert.match((await save("--node", "h1", DB, id)).err, /\/out\/db can take only one of these/);
+  assert.equal((await save("--dry-run", id)).out, `Would save ${id} of h1 as /out/db\n`);
+  assert.deepEqual(calls, []);
+
+  const { out, saved } = await save(id);
+  assert.deepEqual([out, saved], [`Saved ${id} of h1 as /out/db: 1 file\n`, ["/out/db/rows"]]);
+  await save("--node", "h2", DB);
+  assert.deepEqual(calls, ["archive db true", "archive db false"]);
+});
+
+Deno.test("a size is shown with its shared part, and never guessed", async () => {
+  const shared = world({ reason: "previous", bytes: 4096, sharedBytes: 3072 });
+  assert.match((await shared.fleet(["ls"])).out, /notes@.* 4KiB .*; shares 3KiB with newer copies/);
+  assert.match((await shared.fleet(["prune", "-y", NOTES])).out, /\(4KiB, frees 1KiB\)/);
+  const unmeasured = world({ bytes: undefined as never });
+  assert.match((await unmeasured.fleet(["ls"])).out, /notes@\S+ +h1 +\? /);
 });
 
 Deno.test("earlier copies are only deleted by their id", async () => {
