@@ -6,7 +6,8 @@ import { basename, dirname, join } from "node:path";
 import { statfsSync } from "node:fs";
 import { exists } from "./folders.ts";
 import { mountOf, readMounts } from "./mounts.ts";
-import { OpenFolder, type Owner } from "./open_folder.ts";
+import type { Owner } from "./open_entry.ts";
+import { OpenFolder } from "./open_folder.ts";
 import { bytePath } from "./byte_paths.ts";
 import { spareBytes } from "../spare_room.core.ts";
 

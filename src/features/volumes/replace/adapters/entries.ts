@@ -7,7 +7,7 @@ import { FleetError } from "@/src/base/errors.ts";
 import { exists } from "../../disks/adapters/folders.ts";
 import { bytePath } from "../../disks/adapters/byte_paths.ts";
 import { find, IS_WORK, literal } from "../../disks/adapters/walk.ts";
-import type { FolderFacts } from "../../disks/adapters/open_folder.ts";
+import type { FolderFacts } from "../../disks/adapters/open_entry.ts";
 
 export interface Entry extends FolderFacts {
   /** A byte path below the tree, such as `/a/b`. It is empty for the tree itself. */

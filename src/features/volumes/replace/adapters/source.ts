@@ -1,6 +1,6 @@
 /** The interface through which a replacement reads its new data. */
 import type { Entry } from "./entries.ts";
-import type { Owner } from "../../disks/adapters/open_folder.ts";
+import type { Owner } from "../../disks/adapters/open_entry.ts";
 
 /** Where a source has the data of one name. */
 export interface Origin {
