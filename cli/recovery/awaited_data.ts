@@ -10,6 +10,8 @@ import type { JobResult } from "@/src/model/data/volume_backup.ts";
 import { followRestores, leavable, type Restores } from "../jobs/follow.ts";
 import { addStackRestore, restoredText, startStackRestore } from "../stack/restore_job.ts";
 import { settledNodes } from "../node/settled.ts";
+import { EXIT } from "../exit_codes.ts";
+import { troubleLines, untilAppsServe } from "./started_apps.ts";
 import { errorLine, warnOfFailure } from "../several.ts";
 import type { VerbContext } from "../verb.ts";
 import { overwriteConsent } from "../volume/overwrite.ts";
@@ -85,19 +87,30 @@ export async function restoreAwaited(context: VerbContext, recovery: Recovery): 
   if (unwritten > 0) print(`\nSome projects lack their files. To try again: ${again}`);
   if (unrestored.length > 0) context.warn(`error: ${unrestoredText(unrestored)}`);
   if (failures + unwritten + unrestored.length + Lost.length + Waiting.length > 0) return 1;
-  print(lastLine({ isIdle, isFirst: recovery.notes !== undefined, hasNotes: notes.size > 0 }));
+  const isFirst = recovery.notes !== undefined;
+  if (notes.size > 0) return await reportApps(context, "\nThe other data is back");
+  if (isFirst) return await reportApps(context, "All data is back");
+  if (!isIdle) return await reportApps(context, "The awaited data is back");
+  print(
+    'This cluster awaits no data. To replace it with the state in the repository, run "fleet leave --force" first.',
+  );
   return 0;
 }
 
-function lastLine(
-  { isIdle, isFirst, hasNotes }: Record<"isIdle" | "isFirst" | "hasNotes", boolean>,
-): string {
-  const doctor = '"fleet doctor" shows remaining problems.';
-  if (hasNotes) return `\nThe other data is back, and the apps start. ${doctor}`;
-  if (isFirst) return `All data is back, and the apps start. ${doctor}`;
-  return isIdle
-    ? 'This cluster awaits no data. To replace it with the state in the repository, run "fleet leave --force" first.'
-    : `The awaited data is back, and the apps start. ${doctor}`;
+/**
+ * Waits for the apps, and returns the exit code.
+ * @param done the beginning of the last sentence
+ */
+async function reportApps(context: VerbContext, done: string): Promise<number> {
+  const farewell = () => [`${done}, and the apps go on starting: see "fleet status"`];
+  const failing = await leavable(context, farewell, (signal) => untilAppsServe(context, signal));
+  if (failing.length === 0) {
+    context.print(`${done}, and the apps run. "fleet doctor" shows remaining problems.`);
+    return EXIT.ok;
+  }
+  context.warn(`${done}, but not all apps serve.`);
+  for (const line of failing.flatMap(troubleLines)) context.warn(line);
+  return EXIT.notConverged;
 }
 
 /** Returns how many restores have failed. */

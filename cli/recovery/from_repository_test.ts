@@ -17,9 +17,13 @@ async function restore(answers: Record<string, unknown>, ...flags: string[]) {
     "/fleet/repository/recover": { Removed: ["h2"], Address: "10.0.0.9", Warnings: [] },
     "/fleet/repository/recovery": EMPTY,
     "/fleet/repository/projects": [],
+    "/fleet/status": { Apps: [] },
     ...answers,
   };
-  await using agent = new FakeAgent(({ path }) => all[path]);
+  await using agent = new FakeAgent(({ path }) => {
+    const answer = all[path];
+    return typeof answer === "function" ? answer() : answer;
+  });
   const env = new FakeEnvironment({
     variables: { FLEET_HOST: agent.host, AWS_ACCESS_KEY_ID: "key" },
     files: { "/pass": "a long password\n" },
@@ -105,4 +109,23 @@ Deno.test("a recovery says that all data is back only if it is", async () => {
   assert.equal(code, 0);
   assert.match(text, /Not as it was last:\n {2}photos gets its last good backup\n\nThe other data/);
   assert.doesNotMatch(text, /All data/);
+});
+
+Deno.test("a recovery waits for the apps, and fails if one of them does not serve", async () => {
+  const states = ["down", "starting", "starting"];
+  const late = () => ({ Apps: [{ Name: "shop", State: states.shift() ?? "running" }] });
+  const good = await restore({ "/fleet/status": late }, "--yes");
+  assert.deepEqual([good.code, states], [0, []]);
+  assert.match(good.text, /All data is back, and the apps run/);
+
+  const Problems = [{ Subject: "blog_web", Cause: "its image cannot be pulled" }];
+  const Next = { Aim: "To see why", Command: "fleet diagnose blog_web" };
+  const Apps = [{ Name: "blog", State: "down", Problems, Next }, { Name: "old", State: "stopped" }];
+  const bad = await restore({ "/fleet/status": { Apps } }, "--yes");
+  assert.equal(bad.code, 3);
+  assert.match(
+    bad.text,
+    /blog is down\n {2}blog_web: its image cannot be pulled\n {2}To see why: /,
+  );
+  assert.doesNotMatch(bad.text, /the apps run|old is/);
 });

@@ -14,12 +14,21 @@ import {
   resultText,
   stepText,
 } from "@/src/features/updates/job/model/update_texts.ts";
+import type { ApiService } from "@/src/client/api_types.ts";
+import { filtersText, segment } from "@/src/client/query.ts";
+import type { Served } from "@/src/features/domains/model/served.ts";
+import { stackFilter } from "@/src/features/stacks/records/stack_filter.client.ts";
+import { AGAIN, poll } from "../poll.ts";
 import { offer } from "../confirm.ts";
 import { EXIT } from "../exit_codes.ts";
 import type { VerbContext } from "../verb.ts";
 import { followDeployment } from "./follow.ts";
 import { type Followed, followJob, followRestores, onChange } from "../jobs/follow.ts";
 import { type JobName, jobTitle } from "@/src/model/job.ts";
+
+/** The time for the proxies to reload, once an update has opened the app. */
+const OPENING_MS = 10_000;
+const OPENING_POLL_MS = 100;
 
 export const SAFE = [
   "--safe",
@@ -109,6 +118,7 @@ async function showResult(
 ): Promise<number> {
   const { warn } = context;
   const { result, code } = await withWayBack(context, stack, first);
+  if (result.HadData) await untilOpen(context, stack);
   const print = quiet ? () => {} : context.print;
   const { Outcome, HadData, Findings, IsPartial } = result;
   const isGood = Outcome === "updated" || Outcome === "rolled-back";
@@ -148,4 +158,19 @@ async function withWayBack(
   if (!result.NotBack) return { result, code };
   const all = await client.get<UpdateStatus[]>("/fleet/updates").catch(() => []);
   return { result: all.find(({ Last }) => Last?.ID === result.ID)?.Last ?? result, code };
+}
+
+/** Waits until the nodes lead the app's ports and domains to it again. A failure ends the wait. */
+async function untilOpen({ client, env }: VerbContext, stack: string): Promise<void> {
+  const untilMs = env.now() + OPENING_MS;
+  const query = { filters: filtersText([], stackFilter(stack)) };
+  const services = await client.get<ApiService[]>("/services", { query }).catch(() => []);
+  await Promise.allSettled(
+    services.map(({ ID }) =>
+      poll(env, { everyMs: OPENING_POLL_MS }, async () => {
+        const { Domains } = await client.get<Served>(`/fleet/services/${segment(ID)}/served`);
+        return Domains.some(({ IsNew }) => IsNew) && env.now() < untilMs ? AGAIN : undefined;
+      })
+    ),
+  );
 }

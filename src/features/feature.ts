@@ -6,6 +6,7 @@ import type { DispatcherFeature } from "../core/dispatcher/assignments.ts";
 import type { NewsFeature } from "@/src/features/history/model/happening.ts";
 import type { NodeFeature } from "./node_part.ts";
 import type { WatchedFeature } from "../core/problems/list.ts";
+import type { AddressFeature } from "../core/serving/entrances.ts";
 import type { EventFeature } from "../api/events/cluster_event.ts";
 import type { DashboardFeature } from "../api/ui/dashboard_feature.ts";
 import type { ReaderJobs } from "../wiring/file_reader.ts";
@@ -40,6 +41,7 @@ export interface Feature<Own extends object = object>
     VersionFeature,
     DispatcherFeature,
     WatchedFeature,
+    AddressFeature,
     LoopFeature,
     EventFeature,
     NewsFeature,

@@ -3,6 +3,7 @@
  * engine.
  */
 import assert from "node:assert/strict";
+import { forced } from "@/src/model/services/service.ts";
 import type { Page } from "playwright-core";
 import { bundleUi } from "@/scripts/bundle_ui.ts";
 import { fromRoot } from "@/scripts/run.ts";
@@ -45,9 +46,21 @@ async function setFire(world: PageWorld): Promise<void> {
     const node = tx.get("node", "node3")!;
     tx.update("node", { ...node, Status: { State: "down", Message: "heartbeat failure" } });
     const web = tx.byName("service", "shop_web")!;
+    const SpecVersion = { Index: (web.SpecVersion?.Index ?? 0) + 1 };
+    const [old] = tx.tasksOfService(web.ID);
+    tx.create("task", {
+      ...old!,
+      ID: "x",
+      Spec: forced(web.Spec).TaskTemplate!,
+      SpecVersion,
+      DesiredState: "shutdown",
+      Status: { ...old!.Status, State: "failed", Err: "task: non-zero exit (2)" },
+    });
     tx.update("service", {
       ...web,
       PreviousSpec: web.Spec,
+      Spec: forced(web.Spec),
+      SpecVersion,
       UpdateStatus: { State: "paused", Message: "update paused due to failure of task x" },
     });
   });

@@ -1,3 +1,4 @@
+import { MAX_OWN_ADDRESSES } from "../../model/nodes/node.ts";
 import { FLOATING_LABEL } from "../../base/floating_label.ts";
 
 /**
@@ -29,8 +30,6 @@ export function localIpv6(interfaces: readonly Interface[]): string[] {
     ),
   ].sort();
 }
-
-const MAX_OWN_ADDRESSES = 64;
 
 /** The machine's IPv4 addresses, without those that float, or come and go with networks. */
 export const ownAddresses = (interfaces: readonly Interface[]): string[] =>

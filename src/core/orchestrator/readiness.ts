@@ -1,4 +1,4 @@
-/** Decides whether a service runs, for operations, commands and the dashboard. */
+/** Reads the state of each replica from its tasks. `core/serving` judges the service by them. */
 import { firstRunMs } from "../../model/tasks/clean_exits.ts";
 import { waitsForPerson } from "../../model/data/data_waits.ts";
 import { timeMs } from "../../model/meta.ts";
@@ -16,7 +16,7 @@ import { isTerminal } from "../../model/tasks/task_state.ts";
 import { isOnNode } from "../../model/tasks/task_transitions.ts";
 import type { View } from "../../model/view.ts";
 import { nodeTestOf } from "./global.ts";
-import { getsTasks, stateOf } from "./service_state.ts";
+import { getsTasks, type ServiceState, stateOf } from "./service_state.ts";
 import { isGone, isLive, isWanted, slotsOf } from "./slots.ts";
 import { isStranded } from "./stranded.ts";
 import { isStoppedAtEngine } from "../../model/containers/engine_stop.ts";
@@ -28,21 +28,34 @@ export const presentTasks = (view: View, serviceId: string): Task[] =>
     isOnNode(Status.State) && !isGone(view.get("node", NodeID))
   );
 
-/** @param sinceMs earlier refusals of a start do not count, because their cause may be mended */
-export function readinessOf(view: View, service: Service, sinceMs = 0): Readiness {
+/**
+ * @param sinceMs earlier refusals of a start do not count, because their cause may be mended
+ * @param state the service's tasks, if the caller has read them already
+ */
+export function readinessOf(
+  view: View,
+  service: Service,
+  sinceMs = 0,
+  state?: ServiceState,
+): Readiness {
   const rank = ({ State }: Readiness): number => READINESS_STATES.indexOf(State);
-  return replicaReadiness(view, service, sinceMs)
+  return replicaReadiness(view, service, sinceMs, state)
     .reduce((worst, one) => rank(one) < rank(worst) ? one : worst, { State: "idle" });
 }
 
 /** One entry for each replica that has a task, and one for all that lack it. */
-export function replicaReadiness(view: View, service: Service, sinceMs = 0): Readiness[] {
+export function replicaReadiness(
+  view: View,
+  service: Service,
+  sinceMs = 0,
+  state?: ServiceState,
+): Readiness[] {
   if (isStopped(service.Spec) || service.Hold === "stopped") return [stopReadiness(view, service)];
   const live = [...view.tasksOfService(service.ID)].filter(isLive);
   const isBetweenRuns = service.Schedule && live.length === 0;
   if (replicasOf(service.Spec) === 0 || isBetweenRuns) return [];
 
-  const { tasks, hasOldTasks } = stateOf(view, service, false, firstRunMs(service));
+  const { tasks, hasOldTasks } = state ?? stateOf(view, service, false, firstRunMs(service));
   const own = tasks.filter((task) => counts(view, service, task));
   const replicas = readinessOfSlots(view, service, own, sinceMs);
   if (replicas.length >= replicasOf(service.Spec) && !hasOldTasks) return replicas;
@@ -64,11 +77,22 @@ function readinessOfSlots(
     .map(({ tasks }) => tasks);
   const isRenewed = slots.some((slot) => awaitsDecision(service, slot)) && getsTasks(view, service);
   const getsSuccessor = (task: Task): boolean =>
-    isWanted(task) ? isStranded(view, service, task) : isRenewed || task.Renew === "start";
+    isWanted(task)
+      ? isStranded(view, service, task)
+      : isRenewed || task.Renew === "start" || hasLostSuccessor(view, task);
   return slots.map((slot) => {
     const task = slot.find(isWanted) ?? slot[0]!;
     return getsSuccessor(task) ? entry("starting", task) : readinessOfTask(task, slot, sinceMs);
   });
+}
+
+/** Whether the slot's next task is on a node that has just gone down, and has yet to be replaced. */
+function hasLostSuccessor(view: View, { ServiceID = "", Slot }: Task): boolean {
+  return Slot !== undefined &&
+    [...view.tasksOfService(ServiceID)].some((task) =>
+      task.Slot === Slot && isWanted(task) &&
+      view.get("node", task.NodeID ?? "")?.Status.State === "down"
+    );
 }
 
 /**

@@ -2,7 +2,7 @@ import { failures, isFailed, isWanted, logOf, newestFirst, sinceMs } from "./fai
 import { shellWord } from "../../base/shell_words.ts";
 import { humanDuration } from "../../base/duration.ts";
 import type { View } from "../../model/view.ts";
-import { type Task, waitOf } from "../../model/tasks/task.ts";
+import { isEvicted, type Task, waitOf } from "../../model/tasks/task.ts";
 import { isStopped } from "../../model/services/stopped.ts";
 import { restartPolicyOf } from "../../model/services/defaults.ts";
 import { dataAdvice } from "../../model/data/data_waits.ts";
@@ -26,8 +26,13 @@ import { isEntrance } from "../../model/services/entrances.ts";
 import type { NextStep } from "../../model/app_verdict.ts";
 import { withCrashes } from "../../model/tasks/task_restarts.ts";
 import { isTerminal } from "../../model/tasks/task_state.ts";
-import { isClosed, modeOf, type Service } from "../../model/services/service.ts";
+import { isClosed, isPaused, modeOf, type Service } from "../../model/services/service.ts";
 import { projectSwitches } from "../data/jobs/stop_order.ts";
+import { servicesOfProject } from "../../model/relations.ts";
+import { projectOf } from "../../model/stacks/project_home.ts";
+import { PORTS_LABEL } from "../../model/ports/port_addresses.ts";
+import { homelessPort } from "../serving/entrances.ts";
+import { judgeService } from "../serving/judge.ts";
 
 /** A longer wait for a node is an error. */
 export const PENDING_MS = 5_000;
@@ -43,6 +48,7 @@ const failureText = (task: Task): string =>
 
 /** What the checks of one service read. */
 interface Survey {
+  readonly view: View;
   readonly service: Service;
   readonly nowMs: number;
   readonly tasks: readonly Task[];
@@ -63,6 +69,8 @@ export function* serviceChecks(view: View, service: Service, nowMs: number): Ite
   if (survey.pending.length > 0) yield waitProblem(view, survey);
   const check = mainCheck(survey);
   if (check) yield check;
+  const unreachable = portWithoutAddress(survey);
+  if (unreachable) yield unreachable;
 }
 
 function surveyOf(view: View, service: Service, nowMs: number): Survey {
@@ -73,16 +81,48 @@ function surveyOf(view: View, service: Service, nowMs: number): Survey {
   const sick = tasks.filter((task) => isWanted(task) && poorHealth(task.Status) === "unhealthy");
   // A task in a crash loop runs now and then, so the failing slots count too.
   const servesNothing = count.running + count.finished === 0 ||
-    failed.length + sick.length >= count.wanted;
+    failed.length + sick.length >= count.wanted && !runsAgain(view, service, failed, nowMs);
   const isDown = servesNothing && count.wanted > 0 && !isJobOrScheduled(service);
-  return { service, nowMs, tasks, pending, failed, sick, count, isDown };
+  return { view, service, nowMs, tasks, pending, failed, sick, count, isDown };
+}
+
+function runsAgain(view: View, service: Service, crashes: readonly Task[], nowMs: number): boolean {
+  if (crashes.length === 0) return false;
+  const { state, readiness } = judgeService(view, service, { nowMs, crashes });
+  return readiness.State === "running" && state !== "restarting";
+}
+
+/** A paused update matters while its tasks fail, or some tasks still have the version before. */
+function isUpdateStuck({ view, service, tasks, failed, nowMs }: Survey): boolean {
+  if (!isPaused(service)) return false;
+  if (failed.length > 0) return true;
+  const current = new Set(judgeService(view, service, { nowMs }).run.tasks.map(({ ID }) => ID));
+  return tasks.some((task) => isWanted(task) && !current.has(task.ID));
+}
+
+function portWithoutAddress({ view, service, nowMs }: Survey): Problem | undefined {
+  const why = homelessPort(view, service);
+  if (!why || judgeService(view, service, { nowMs }).state !== "unreachable") return undefined;
+  return {
+    ...warningOf(service),
+    Kind: "port-address",
+    Title: "A port names an address that no machine has",
+    Sentence: `it ${why}`,
+    WayOut: "give a machine that address, or publish the port at another one",
+    Next: changeStep(
+      service,
+      "To publish it at another address",
+      commandFor(service, `service update --container-label-add ${PORTS_LABEL}=ADDRESS:PORT:PORT`),
+    ),
+    Actions: [changeAction(service)],
+  };
 }
 
 /** The first check that applies. Undefined if the service's wait or its last run says all. */
 function mainCheck(survey: Survey): Check | undefined {
   const { service, failed } = survey;
   const { Spec } = service;
-  if (service.UpdateStatus?.State?.endsWith("paused")) return pausedUpdate(survey);
+  if (isUpdateStuck(survey)) return pausedUpdate(survey);
   // A scheduled job has no tasks between its runs, so it is judged by its last run.
   if (service.Schedule && (isStopped(Spec) || restartPolicyOf(Spec).Condition !== "any")) {
     return undefined;
@@ -107,8 +147,9 @@ function pausedUpdate(survey: Survey): Problem {
   const { service, tasks, failed } = survey;
   const { State, Message } = service.UpdateStatus!;
   const version = State === "paused" ? "new" : "former";
-  const task = failed[0] ?? tasks.filter(isFailed).sort(newestFirst)
-    .find(({ SpecVersion }) => SpecVersion?.Index === service.SpecVersion?.Index);
+  const task = failed[0] ??
+    tasks.filter((one) => isFailed(one) && !isEvicted(one)).sort(newestFirst)
+      .find(({ SpecVersion }) => SpecVersion?.Index === service.SpecVersion?.Index);
   const back = rollbackActions(service);
   const rollBack = {
     Aim: "To go back to the version before",
@@ -117,11 +158,13 @@ function pausedUpdate(survey: Survey): Problem {
   return {
     ...faultOf(survey),
     Kind: "update-paused",
-    Title: `The ${version} version fails`,
+    Title: task ? `The ${version} version fails` : "An update is unfinished",
     Sentence: [Message || State, task?.Status.Err].filter(Boolean).join(": "),
     ...(task?.Status.Err && { Plain: `its ${version} version fails: ${failureText(task)}` }),
     Next: back.length > 0 ? rollBack : diagnoseStep(service),
-    WayOut: `${back.length > 0 ? "roll back, or " : ""}update again with a spec that works`,
+    WayOut: `${back.length > 0 ? "roll back, or " : ""}update again${
+      task ? " with a spec that works" : ""
+    }`,
     Tasks: failed.length,
     Actions: [...back, changeAction(service)],
     LogOf: logOf(task),
@@ -154,11 +197,22 @@ function failingTasks(survey: Survey): Problem {
     ...failuresOf(survey),
     Kind: "tasks-fail",
     Title: "Tasks fail",
+    ...nodesAwaitedByApp(survey),
     Plain: failureText(failed[0]!),
     Next: diagnoseStep(service),
     Actions: [...logs, ...rollbackActions(service), changeAction(service)],
     LogOf,
   };
+}
+
+/** The machines for which the app's other services wait. Their loss explains this service's trouble. */
+function nodesAwaitedByApp({ view, service }: Survey): Pick<Problem, "Nodes"> {
+  const project = projectOf(service.Spec);
+  const others = project === undefined ? [] : servicesOfProject(view, project);
+  const Nodes = awaitedNodes(
+    others.flatMap(({ ID }) => [...view.tasksOfService(ID)]).filter(isWanted),
+  );
+  return Nodes.length > 0 ? { Nodes } : {};
 }
 
 function failingHealthCheck(survey: Survey): Problem {
@@ -169,6 +223,7 @@ function failingHealthCheck(survey: Survey): Problem {
     ...faultOf(survey),
     Kind: "tasks-fail",
     Title: "Health check fails",
+    ...nodesAwaitedByApp(survey),
     Sentence: `${countText(survey)}; ${reasonsOf(sick)}`,
     Plain: `its health check fails: ${reasonsOf(sick)}`,
     Next: diagnoseStep(service),

@@ -15,6 +15,7 @@ export const floating: Feature<NodeAddresses> = {
   // Floating addresses belong to the machines, and lead to all apps.
   sight: { floating: { show: (floating) => floating } },
   problems,
+  hasAddress: (view, address) => view.get("floating", address) !== undefined,
   routes: floatingRoutes,
   audited: { floating: "name" },
   assign: (set, view, _tasks, nodeId) => addFloating(set, view, nodeId),

@@ -80,6 +80,9 @@ export const OverlaySupport = obj({
 });
 export type OverlaySupport = Infer<typeof OverlaySupport>;
 
+/** A node reports at most this many `OwnAddrs`. */
+export const MAX_OWN_ADDRESSES = 64;
+
 /** Whether the node can store the cluster's images. */
 export const ImageSupport = obj({
   /** Why the node cannot store images; absent when it can. */

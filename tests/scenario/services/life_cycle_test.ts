@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { serviceChecks } from "@/src/core/problems/services.ts";
 import { desiredStack } from "@/src/core/stack/convert/desired.ts";
 import { load } from "@/src/core/stack/test_support.ts";
-import { judge } from "@/src/features/stacks/verdict/core/judge.ts";
+import { deploymentVerdict } from "@/src/features/stacks/verdict/core/deployment_verdict.ts";
 import { DEFAULT_TIMEOUT_MS, type Deployment } from "@/src/features/stacks/records/model/stack.ts";
 import { timeText } from "@/src/model/meta.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
@@ -43,7 +43,9 @@ async function verdicts(cluster: TestCluster, work: (task: Task) => Work = () =>
     for (const task of cluster.tasks().filter(({ Status }) => Status.State === "running")) {
       if (work(task) === "fails") cluster.report(task.ID, { State: "failed" });
     }
-    if (record.Result === "deploying") record = judge(cluster.store, record, cluster.nowMs).next;
+    if (record.Result === "deploying") {
+      record = deploymentVerdict(cluster.store, record, cluster.nowMs).next;
+    }
   }
   return record.Services.map(({ State, Reason }) => State === "ready" ? "converged" : Reason)
     .join("\n");

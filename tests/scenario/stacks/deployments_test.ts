@@ -1,7 +1,7 @@
 /** Tests the records of deployments and rollbacks to them, through the real API routes. */
 import assert from "node:assert/strict";
 import { forgetSuperseded } from "@/src/core/orchestrator/superseded.ts";
-import { judge } from "@/src/features/stacks/verdict/core/judge.ts";
+import { deploymentVerdict } from "@/src/features/stacks/verdict/core/deployment_verdict.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import {
   MAX_ABORTED_VERSIONS,
@@ -114,7 +114,8 @@ Deno.test("the leader's verdict follows the tasks and the update", async () => {
   await deploy(PLAIN);
   const kept = store.get("deployment", "shop.1")!;
   const after = (seconds: number) => {
-    const { Result, Reason } = judge(store, kept, timeMs(kept.CreatedAt) + seconds * 1000).next;
+    const { Result, Reason } =
+      deploymentVerdict(store, kept, timeMs(kept.CreatedAt) + seconds * 1000).next;
     return Result === "deploying" ? undefined : { Result, ...(Reason && { Reason }) };
   };
   const { ID: ServiceID, Spec } = service("shop_web");

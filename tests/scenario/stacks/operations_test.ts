@@ -311,7 +311,10 @@ Deno.test("start --wait waits for health, and a restart for that of a dependency
   );
   world.sim.programs["db:1"] = () => ({ health: "starting" });
   for (const line of ["stop db", "start db"]) await compose(world, line);
-  await assert.rejects(compose(world, "start --wait --wait-timeout 9 db"), /not healthy yet/);
+  await assert.rejects(
+    compose(world, "start --wait --wait-timeout 9 db"),
+    /has not passed its health check yet/,
+  );
   await world.sim.setHealth("started");
   await compose(world, "start --wait");
 });

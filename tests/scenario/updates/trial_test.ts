@@ -190,3 +190,41 @@ Deno.test("a leader that begins after the timeout waits for the node to come bac
   world.portsOf = portsOf;
   assert.equal(await world.ended(), "updated");
 });
+
+const withDomain = (port: number) =>
+  shopFile("app:latest", {
+    ports: ["8080:80"],
+    "x-domains": [`shop.lan:${port}`],
+    environment: { PORT: `${port}` },
+  });
+
+Deno.test("a version whose domain leads to a closed port is undone, long before the timeout", async () => {
+  using world = await withShop(withDomain(80));
+  world.closedPorts.add(81);
+  await world.deploy(withDomain(81), { Safe: true });
+  await world.pass(120, isOver(world));
+  assert.equal(world.state()!.Last?.Outcome, "undone");
+  assert.match(said(world), /shop_app does not answer at port 81, to which shop\.lan leads/);
+});
+
+Deno.test("the new port of a domain may open late", async () => {
+  for (const [version, seconds] of [[1, 50], [5, 400]] as const) {
+    using world = await withShop(withDomain(80));
+    world.closedPorts.add(81);
+    world.push(version);
+    await world.deploy(withDomain(81), { Safe: true });
+    await world.pass(seconds);
+    assert.equal(world.state()!.Job?.Step, "judge");
+    world.closedPorts.clear();
+    world.portsOf = () => ({ Listening: ["80/tcp", "81/tcp"], Exposed: [] });
+    assert.equal(await world.ended(), "updated");
+  }
+});
+
+Deno.test("a domain that was closed before does not undo an update, and is named", async () => {
+  using world = await withShop(withDomain(81));
+  world.closedPorts.add(81);
+  await update(world, 2);
+  assert.equal(await world.ended(), "updated");
+  assert.match(said(world), /runs, .* shop_app does not answer at port 81, .* as before/);
+});

@@ -139,6 +139,7 @@ async function updateWorld() {
     if (call === "update-image") return query.get("image")!.endsWith("6") ? ["/new"] : [];
     if (call === "update-log") return "cannot start";
     if (call === "update-probe") {
+      if (world.closedPorts.has(JSON.parse(query.get("probe")!).Port)) return null;
       return versionOf(store.get("task", query.get("container")!)!) === 7 ? 500 : 200;
     }
     if (call === "data-replace") {
@@ -176,6 +177,8 @@ async function updateWorld() {
         : [],
       Exposed: [],
     }),
+    /** The ports that refuse every probe. */
+    closedPorts: new Set<number>(),
     /** Whether a running task ends, whatever its version. */
     crashes: (_task: Task): boolean => false,
     /** The call that the node never answers. */

@@ -53,7 +53,7 @@ export class Haproxy {
   /** The newest tasks of each service. They can change while {@link apply} waits. */
   #servers: WebState["servers"] = new Map();
   /** The last configuration that HAProxy was seen to run. */
-  #inUse: Pick<Named, "name" | "web"> | undefined;
+  #inUse: Pick<Named, "name" | "web" | "backends"> | undefined;
 
   constructor(options: HaproxyOptions) {
     this.#options = options;
@@ -160,8 +160,8 @@ export class Haproxy {
     this.#noteInUse(files);
   }
 
-  #noteInUse({ name, web }: Named): void {
-    this.#inUse = { name, web };
+  #noteInUse({ name, web, backends }: Named): void {
+    this.#inUse = { name, web, backends };
     this.#starts.noteGood(web);
   }
 
@@ -195,7 +195,8 @@ export class Haproxy {
     state: WebState,
   ): Promise<Readonly<Record<string, number>>> {
     const shown = await ask(this.#options.folderOf(taskId), "show stat");
-    return requestsByService(this.#files(state).backends, shown);
+    // Until the reload, a backend of the same name still leads to another service, or to none.
+    return requestsByService((this.#inUse ?? this.#files(state)).backends, shown);
   }
 
   #files({ web: told, certificates, keys, clearNodes }: WebState, isTrial = false): Named {

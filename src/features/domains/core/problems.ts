@@ -1,15 +1,12 @@
 import { listDomains, secureHosts } from "../model/listed_domain.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
 import { fileStep } from "@/src/core/problems/change_step.ts";
+import { judgeService } from "@/src/core/serving/judge.ts";
 import { authorityOf } from "../model/certificate.ts";
-import { timeMs } from "@/src/model/meta.ts";
-import { isClosed } from "@/src/model/services/service.ts";
 import { isStopped } from "@/src/model/services/stopped.ts";
 import { proxyOf } from "@/src/model/domains/web_ports.ts";
-import { poorHealth } from "@/src/model/tasks/task_health.ts";
-import { isUp } from "@/src/model/tasks/task_restarts.ts";
 import { clusterOf, type View } from "@/src/model/view.ts";
-import { action, type Check, fine, type Problem, START_MS } from "@/src/model/problem.ts";
+import { action, type Check, fine, type Problem } from "@/src/model/problem.ts";
 import type { NextStep } from "@/src/model/app_verdict.ts";
 import { domainsByService } from "../model/served_domains.ts";
 import { receiverProblems } from "./receiver_problems.ts";
@@ -47,7 +44,7 @@ export function* problems(view: View, nowMs: number): Iterable<Check> {
         ...problemOf(Name, Problem),
         Kind: "domain-port",
         Title: "A domain leads to a closed port",
-        ...(mayStillOpen(view, ServiceID, Port, nowMs) && { Severity: "notice" }),
+        ...(mayStillOpen(view, ServiceID, nowMs) && { Severity: "notice" }),
         Services: [Service],
         WayOut:
           `give the domain the program's port (${Name}:PORT), or let the program listen on 0.0.0.0:${Port}`,
@@ -71,19 +68,9 @@ export function* problems(view: View, nowMs: number): Iterable<Check> {
   }
 }
 
-/**
- * A port that a starting program has not opened yet is no fault. A program starts for as long as a
- * deployment waits for it: until its health check has a result, and during a safe update.
- */
-function mayStillOpen(view: View, id: string, port: number, nowMs: number): boolean {
-  const service = view.get("service", id)!;
-  if (isClosed(service)) return true;
-  // The program has opened the port, at an address that the proxy cannot reach.
-  if (service.SeenPorts?.Listening?.some((socket) => socket.endsWith(`:${port}`))) return false;
-  return [...view.tasksOfService(id)].every(({ Status }) =>
-    !isUp(Status) || poorHealth(Status) === "starting" ||
-    nowMs - timeMs(Status.Timestamp) < START_MS
-  );
+/** A port that a starting program has not opened yet is no fault. */
+function mayStillOpen(view: View, id: string, nowMs: number): boolean {
+  return judgeService(view, view.get("service", id)!, { nowMs }).state !== "unreachable";
 }
 
 /** No task of the proxy is on its way, so the list has no problem of that service. */

@@ -104,9 +104,9 @@ function atDomain(
   if (behind.Why) return behind;
   const Why = [obstacles, remark].filter(Boolean).join("; ");
   const On = serving.map((id) => nodeName(view.get("node", id)!)).sort().slice(0, MAX_SHOWN);
-  // A proxy that has yet to start or to fail can change the answer.
-  const isOpen = !obstacles && liveTasks(view, proxyOf(view)?.ID).length > answers.proxies.size &&
-    answers.proxies.size < MAX_ASKED_PROXIES;
+  // A proxy that has yet to start, to reload or to fail can change the answer.
+  const isOpen = !obstacles &&
+    serving.length < Math.min(liveTasks(view, proxyOf(view)?.ID).length, MAX_ASKED_PROXIES);
   return {
     ...behind,
     ...(Why && { Why }),

@@ -54,6 +54,12 @@ Deno.test("a domain is served only where a proxy answers and knows it", () => {
   );
 });
 
+Deno.test("a domain is new until each proxy has it", () => {
+  const proxies = new Map([["1", ["none"]], ["2", ["web"]]]);
+  const { On, IsNew } = seen({ proxies }, proxy("1"), proxy("2")).domain;
+  assert.deepEqual([On, IsNew], [["h2"], true]);
+});
+
 Deno.test("a proxy whose image no node can pull is explained once", () => {
   const refused = ["1", "2"].flatMap((node) => [
     proxy(node, "ready"),

@@ -36,7 +36,7 @@ export const REMOVED_RULES: Readonly<Record<string, RemovedRule>> = {
   "two standbys do not count on the same memory": {
     file: "src/core/data/standby/shared_room.ts",
     replace: ["!reservesRoom", "true"],
-    failure: /^it is late: notes, if h1 dies: runs on h2/,
+    failure: /^it is late: shop, if h1 dies: runs on h2/,
   },
   "a router that answers prevents no failover": {
     file: "src/model/networks/machine_probe.ts",

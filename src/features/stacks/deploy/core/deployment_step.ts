@@ -12,7 +12,7 @@ import { isTerminal } from "@/src/model/tasks/task_state.ts";
 import { Deployment } from "../../records/model/stack.ts";
 import { withoutDataAdvice } from "../../verdict/core/emptied_data.ts";
 import { maybeFallBackToCopies } from "../../project_files/core/fall_back_to_copies.ts";
-import { judge } from "../../verdict/core/judge.ts";
+import { deploymentVerdict } from "../../verdict/core/deployment_verdict.ts";
 import { giveUp, openOperations } from "../../operations/core/records.ts";
 import { withConstraints } from "../../placement/core/constraints.ts";
 
@@ -25,7 +25,7 @@ export function advance(tx: Transaction, id: string): number | undefined {
   if (!before || before.Step === "done") return undefined;
   const { next: judged, wakeAtMs } = before.Step === "stop"
     ? { next: advanceRemoval(tx, before), wakeAtMs: timeMs(before.Until) }
-    : judge(tx, before, tx.nowMs);
+    : deploymentVerdict(tx, before, tx.nowMs);
   const next = judged.Result === before.Result ? judged : revisedResult(tx, judged);
   if (storedText(next) !== storedText(before)) tx.update("deployment", next);
   // `ReachedAt` is set once all services have met the deployment's goal.

@@ -4,9 +4,8 @@
  */
 import { NS_PER_MS } from "@/src/base/duration.ts";
 import { presentTasks } from "@/src/core/orchestrator/readiness.ts";
-import { stateOf } from "@/src/core/orchestrator/service_state.ts";
 import { isLive } from "@/src/core/orchestrator/slots.ts";
-import { firstRunMs } from "@/src/model/tasks/clean_exits.ts";
+import type { Judgement } from "@/src/core/serving/judge.ts";
 import type { Readiness } from "@/src/model/services/readiness.ts";
 import type { Service } from "@/src/model/services/service.ts";
 import { waitOf } from "@/src/model/tasks/task.ts";
@@ -42,7 +41,7 @@ export interface Start extends Moment {
   readonly operation: NewOperation;
   readonly target: Target;
   readonly service: Service;
-  readonly readiness: Readiness;
+  readonly judgement: Judgement;
   /** When the operation turned to this service. */
   readonly sinceMs: number;
   /** When any service of the operation last came up. */
@@ -64,7 +63,8 @@ export function hasTimedOut(start: Start): boolean {
 
 /** Whether a service that is not up fails before the timeout. */
 export function isHopeless(start: Start): boolean {
-  const { view, operation, target, readiness } = start;
+  const { view, operation, target, judgement: { state, readiness } } = start;
+  if (state === "unreachable") return true;
   if (target.Goal === "healthy" && readiness.State === "unhealthy") return true;
   return hasStalledFor(start, patienceMs(view, readiness, operation.Kind === "wait"));
 }
@@ -97,10 +97,8 @@ function patienceMs(view: View, readiness: Readiness, wasPlaced: boolean): numbe
 }
 
 /** When the service's present run has lasted long enough. */
-export function stableMs(view: View, service: Service): number {
-  // `sinceMs` is the time since which all tasks run. With `firstRunMs`, an early exit with 0 counts
-  // as a crash. A task has `NotBefore` if it is the delayed restart of another one.
-  const { sinceMs = 0, tasks } = stateOf(view, service, false, firstRunMs(service));
+export function stableMs({ run: { sinceMs = 0, tasks } }: Judgement): number {
+  // A task has `NotBefore` if it is the delayed restart of another one.
   const hasCrashed = tasks.some((task) => isLive(task) && (task.Status.Restarts || task.NotBefore));
   return sinceMs + (hasCrashed ? RECOVERED_MS : STABLE_MS);
 }

@@ -1,8 +1,10 @@
 /** Decides whether a service has started, still needs time, or has failed to start. */
 import { shellWord } from "@/src/base/shell_words.ts";
-import { presentTasks, readinessOf, replicaReadiness } from "@/src/core/orchestrator/readiness.ts";
+import { presentTasks, replicaReadiness } from "@/src/core/orchestrator/readiness.ts";
+import { judgeService } from "@/src/core/serving/judge.ts";
+import { isUpAndWell } from "@/src/core/serving/ruling.ts";
 import { timeMs } from "@/src/model/meta.ts";
-import { hasStarted, type Readiness } from "@/src/model/services/readiness.ts";
+import { hasStarted } from "@/src/model/services/readiness.ts";
 import { isPaused, isRollingOut } from "@/src/model/services/service.ts";
 import { isStopped } from "@/src/model/services/stopped.ts";
 import type { NewOperation, Target, Verdict } from "../operation.model.ts";
@@ -36,15 +38,15 @@ export function startProgress(
     readonly progressMs: number;
   },
 ): Verdict {
-  const { view } = moment;
+  const { view, nowMs } = moment;
   const service = view.get("service", target.ID);
   if (!target.Goal) return verdict("met");
   if (!service) return verdict("failed", `${target.Name} was removed meanwhile`);
   if (isStopped(service.Spec)) return verdict("failed", `${target.Name} was stopped meanwhile`);
 
   const sinceMs = timeMs(target.Since);
-  const readiness = readinessOf(view, service, sinceMs);
-  const start: Start = { ...moment, operation, target, service, readiness, sinceMs, progressMs };
+  const judgement = judgeService(view, service, { nowMs, askedMs: sinceMs });
+  const start: Start = { ...moment, operation, target, service, judgement, sinceMs, progressMs };
   const verdicts = [meetsNeeds(view, service, needs.filter((need) => mustMeet(start, need)))];
   if (mustReachGoal(start)) verdicts.push(goalVerdict(start));
   // Services that share the target's namespaces must restart after it.
@@ -76,7 +78,7 @@ function mustReachGoal({ view, operation, target, service }: Start): boolean {
 
 /** Judges the target by its own goal: `started`, `healthy`, or `stable` after a short run. */
 function goalVerdict(start: Start): Verdict {
-  const { view, operation, service, readiness, sinceMs } = start;
+  const { view, operation, service, judgement: { readiness }, sinceMs } = start;
   const { Goal, Changed: wasChangedByOperation } = start.target;
   if (Goal !== "stable" && operation.Kind !== "wait") {
     const begun = started(view, service, sinceMs);
@@ -101,13 +103,15 @@ function goalVerdict(start: Start): Verdict {
   }
   if (Goal !== "stable") return verdict("met");
   if (isOwnRollout && isRollingOut(service)) return verdict("waiting");
-  return verdict(start.isPast(stableMs(view, service)) ? "met" : "waiting");
+  return verdict(start.isPast(stableMs(start.judgement)) ? "met" : "waiting");
 }
 
-function countsAsUp({ target, readiness: { State } }: Start): boolean {
-  // `idle` has no replica to run now. `checking` runs, but its health check has no result yet.
-  if (["running", "finished", "idle"].includes(State)) return true;
-  return target.Goal === "started" && ["checking", "unhealthy", "restarting"].includes(State);
+/** As under Compose, a service that has nothing to run, or has ended with 0, fails no start. */
+function countsAsUp({ target, judgement }: Start): boolean {
+  const { state } = judgement;
+  if (isUpAndWell(judgement) || ["idle", "finished", "ended"].includes(state)) return true;
+  return target.Goal === "started" &&
+    ["checking", "unhealthy", "restarting", "unreachable"].includes(state);
 }
 
 function runsOnUnexpectedNode({ view, target }: Start): boolean {
@@ -115,15 +119,10 @@ function runsOnUnexpectedNode({ view, target }: Start): boolean {
   return presentTasks(view, target.ID).some(({ NodeID }) => NodeID !== target.NodeID);
 }
 
-function failure({ target, readiness }: Start, why = troubleOf(readiness)): Verdict {
-  return verdict("failed", `${target.Name} ${why}; see fleet diagnose ${shellWord(target.Name)}`);
+function failure(start: Start, why = troubleOf(start)): Verdict {
+  const { Name } = start.target;
+  return verdict("failed", `${Name} ${why}; see fleet diagnose ${shellWord(Name)}`);
 }
 
-function troubleOf({ State, Reason }: Readiness): string {
-  const why = Reason ? `: ${Reason}` : "";
-  if (State === "failed") return `has ended, and its restart policy allows no other start${why}`;
-  if (State === "restarting") return `keeps ending${why}`;
-  if (State === "checking") return "is not healthy yet";
-  if (State === "running") return "runs, but has not become ready in time";
-  return State === "unhealthy" ? "is unhealthy" : `is not up yet: ${Reason ?? State}`;
-}
+const troubleOf = ({ judgement }: Start): string =>
+  isUpAndWell(judgement) ? "runs, but has not become ready in time" : judgement.why;

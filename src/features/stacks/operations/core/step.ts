@@ -143,7 +143,7 @@ function judgeTargets(
     if (ms > nowMs) wakeAtMs = Math.min(wakeAtMs, ms);
     return ms <= nowMs;
   };
-  const moment = { view, isPast };
+  const moment = { view, nowMs, isPast };
   const needs = needsOf(view, operation.Services);
   const progressMs = lastProgressMs(view, operation);
   const maxReasonChars = MAX_REASONS_CHARS / operation.Services.length;

@@ -12,6 +12,15 @@ export const Finding = obj({
 });
 export type Finding = Infer<typeof Finding>;
 
+/** The result that stands for each answer of the judge. */
+export const RESULT_OF_ANSWER = {
+  serves: "works",
+  runs: "not-checked",
+  rests: "not-checked",
+  starts: "not-checked",
+  fails: "failed",
+} as const satisfies Record<string, Finding["Result"]>;
+
 export const FINDING_TITLES = {
   "failed": "Failed",
   "works": "Works",

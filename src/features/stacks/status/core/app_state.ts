@@ -1,22 +1,44 @@
-/** Sums up the states of an app's services in one word, and names the service that is in trouble. */
-import { readinessOf } from "@/src/core/orchestrator/readiness.ts";
+/** Sums up the judge's answers on an app's services in one word, and names the one in trouble. */
+import { failures } from "@/src/core/problems/failures.ts";
+import { type Judgement, judgeService } from "@/src/core/serving/judge.ts";
+import type { ServingState } from "@/src/core/serving/ruling.ts";
 import type { AppState, AppVerdict } from "@/src/model/app_verdict.ts";
 import type { Problem } from "@/src/model/problem.ts";
-import { type Readiness, READINESS_STATES } from "@/src/model/services/readiness.ts";
 import { hasDomain, isEntrance } from "@/src/model/services/entrances.ts";
 import type { Service } from "@/src/model/services/service.ts";
-import { isRunning, replicaCount } from "@/src/model/services/service_status.ts";
-import { isStopped } from "@/src/model/services/stopped.ts";
+import { isRunning } from "@/src/model/services/service_status.ts";
 import { waitOf } from "@/src/model/tasks/task.ts";
-import { poorHealth } from "@/src/model/tasks/task_health.ts";
 import type { View } from "@/src/model/view.ts";
 import { type App, serviceName } from "./apps.ts";
 
-type ServiceReadiness = Readiness & { readonly Service: string };
-
 const FAILURES = ["tasks-fail", "image-missing", "update-paused"];
 
+/**
+ * The state that a service gives its app, the worst first. A service that is down says more than
+ * one that waits for it, or that a person has stopped.
+ */
+const APP_STATES: Readonly<Record<ServingState, AppState>> = {
+  blocked: "down",
+  failed: "down",
+  ended: "down",
+  restarting: "down",
+  stopping: "stopping",
+  waiting: "waiting",
+  starting: "starting",
+  unhealthy: "unhealthy",
+  unsteady: "unhealthy",
+  checking: "starting",
+  unreachable: "unreachable",
+  opening: "starting",
+  stopped: "stopped",
+  running: "running",
+  finished: "idle",
+  idle: "idle",
+};
+const WORST_FIRST = Object.keys(APP_STATES);
+
 interface Circumstances {
+  readonly nowMs: number;
   /** The nodes that do not answer, and are not marked as down. */
   readonly silentIds: ReadonlySet<string>;
   /** The app's errors and warnings. */
@@ -25,95 +47,73 @@ interface Circumstances {
   readonly isCutOff: boolean;
 }
 
-type Judged = Pick<AppVerdict, "State" | "Trouble">;
+type Summary = Pick<AppVerdict, "State" | "Trouble">;
 
-export function stateOfApp(view: View, app: App, circumstances: Circumstances): Judged {
+interface Member extends Judgement {
+  readonly service: Service;
+  readonly isDown: boolean;
+  /** Whether at least one of its replicas runs, and is in no crash loop. */
+  readonly hasReplica: boolean;
+}
+
+export function stateOfApp(view: View, app: App, circumstances: Circumstances): Summary {
   const { silentIds, problems, isCutOff } = circumstances;
   const isSilent = app.tasks.length > 0 && app.tasks.every(({ NodeID }) => silentIds.has(NodeID!));
   if (isSilent) return { State: "unknown" };
-  const judged = stateOfServices(view, app, problems);
+  const members = app.services.map((service) => memberOf(view, app, service, circumstances));
+  const summary = summaryOf(view, members);
   // A person may stop a worker, and the app is still meant to serve.
-  const isMeantToServe = judged.State === "running" || judged.State === "partly-stopped" &&
-      app.services.some((one) => hasDomain(one) && readinessOf(view, one).State === "running");
-  if (!isMeantToServe) return judged;
+  const isMeantToServe = summary.State === "running" || summary.State === "partly-stopped" &&
+      members.some(({ service, state }) => hasDomain(service) && state === "running");
+  if (!isMeantToServe) return summary;
   if (problems.some(({ LacksData }) => LacksData)) return { State: "data-missing" };
-  const isUnreachable = isCutOff || problems.some(({ Kind }) => Kind === "domain-port");
-  return isUnreachable ? { State: "unreachable" } : judged;
+  return isCutOff ? { State: "unreachable" } : summary;
 }
 
-/** A program in a crash loop runs now and then, and a server that has ended looks like finished work. */
-function withFailure(readiness: Readiness, problem: Problem | undefined): Readiness {
-  const seemsWell = ["running", "checking", "starting"].includes(readiness.State);
-  if (!problem?.Tasks) return readiness;
-  const Reason = problem.Cause ?? problem.Sentence;
-  if (readiness.State === "finished" && problem.IsDown) return { State: "failed", Reason };
-  return seemsWell ? { State: "restarting", Reason } : readiness;
-}
-
-/** An update can fail before it stops a task, as with a mistyped image. Then no visitor notices it. */
-function servesDespiteUpdate(view: View, service: Service, problem: Problem | undefined): boolean {
-  if (problem?.Kind !== "update-paused" || problem.Tasks || isStopped(service.Spec)) return false;
-  const { wanted } = replicaCount(view, service);
-  const serving = [...view.tasksOfService(service.ID)]
-    .filter((task) => isRunning(view, task) && !poorHealth(task.Status));
-  return wanted > 0 && serving.length >= wanted;
-}
-
-function stateOfServices(view: View, app: App, problems: readonly Problem[]): Judged {
-  const failureOf = (name: string) =>
-    problems.find(({ Kind, Subject }) => Subject === name && FAILURES.includes(Kind));
-  const worstFirst = app.services.map((service): ServiceReadiness => {
-    const Service = serviceName(service);
-    if (servesDespiteUpdate(view, service, failureOf(Service))) {
-      return { State: "running", Service };
-    }
-    return { ...withFailure(readinessOf(view, service), failureOf(Service)), Service };
-  }).sort((a, b) => rankOf(view, a) - rankOf(view, b));
-  const worst = worstFirst[0]!;
-  const serving = app.services.filter((service) =>
-    !failureOf(serviceName(service))?.IsDown &&
-    app.tasks.some((task) => task.ServiceID === service.ID && isRunning(view, task))
+function memberOf(view: View, app: App, service: Service, circumstances: Circumstances): Member {
+  const { problems, nowMs } = circumstances;
+  const failure = problems.find(({ Kind, Subject }) =>
+    Subject === serviceName(service) && FAILURES.includes(Kind)
   );
-  // A database that runs is of no use to visitors who cannot get in.
-  const isShut = app.services.some(isEntrance) && !serving.some(isEntrance);
-  const State = isShut && isDown(view, worst)
-    ? "down"
-    : stateByWorst(view, worst, serving.length > 0);
-  if (State === "running" || !worst.Reason) return { State };
-  // A wait's ways out stay with `fleet doctor`, because some of them give data up.
-  const task = view.get("task", worst.Task ?? "");
-  const Reason = (task && waitOf(task)?.Problem) ?? worst.Reason;
-  return { State, Trouble: { Service: worst.Service, Reason } };
+  const crashes = failure?.Tasks ? failures(view, service, nowMs) : [];
+  const judgement = judgeService(view, service, { nowMs, crashes });
+  const hasReplica = !failure?.IsDown &&
+    app.tasks.some((task) => task.ServiceID === service.ID && isRunning(view, task));
+  return { ...judgement, service, hasReplica, isDown: isDown(view, judgement) };
 }
 
-/** A service that is down says more than one that waits for it, or that a person has stopped. */
-function rankOf(view: View, readiness: ServiceReadiness): number {
-  if (isDown(view, readiness)) return -1;
-  if (readiness.State === "stopped") return READINESS_STATES.indexOf("running") - 0.5;
-  return READINESS_STATES.indexOf(readiness.State);
-}
-
-function isDown(view: View, { State, Task = "" }: Readiness): boolean {
-  if (State !== "waiting") return ["blocked", "failed", "restarting"].includes(State);
-  const task = view.get("task", Task);
+/** A wait for another service, or for work on the data, passes by itself. */
+function isDown(view: View, { state, readiness }: Judgement): boolean {
+  if (state !== "waiting") return APP_STATES[state] === "down";
+  const task = view.get("task", readiness.Task ?? "");
   const waitsFor = task && waitOf(task)?.Kind;
   return waitsFor !== "dependency" && waitsFor !== "data-busy";
 }
 
-function stateByWorst(view: View, worst: Readiness, someRun: boolean): AppState {
-  if (isDown(view, worst)) return someRun ? "partly-down" : "down";
-  switch (worst.State) {
-    case "stopped":
-      return someRun ? "partly-stopped" : "stopped";
-    case "stopping":
-    case "waiting":
-    case "unhealthy":
-    case "running":
-      return worst.State;
-    case "finished":
-    case "idle":
-      return "idle";
-    default:
-      return "starting";
-  }
+function summaryOf(view: View, members: readonly Member[]): Summary {
+  const rankOf = ({ isDown, state }: Member) => isDown ? -1 : WORST_FIRST.indexOf(state);
+  const worst = members.reduce((a, b) => rankOf(b) < rankOf(a) ? b : a);
+  const State = stateByWorst(worst, members);
+  const Reason = State === "running" ? undefined : reasonOf(view, worst);
+  return Reason ? { State, Trouble: { Service: serviceName(worst.service), Reason } } : { State };
+}
+
+function stateByWorst(worst: Member, members: readonly Member[]): AppState {
+  const someRun = members.some(({ hasReplica }) => hasReplica);
+  const isScheduled = members.some(({ service, state }) => service.Schedule && state === "idle");
+  if (worst.state === "stopped" && (someRun || isScheduled)) return "partly-stopped";
+  if (!worst.isDown) return APP_STATES[worst.state];
+  // A database that runs is of no use to visitors who cannot get in.
+  const entrances = members.filter(({ service }) => isEntrance(service));
+  const isShut = entrances.length > 0 && !entrances.some(({ hasReplica }) => hasReplica);
+  return someRun && !isShut ? "partly-down" : "down";
+}
+
+function reasonOf(view: View, { state, why, readiness }: Member): string | undefined {
+  // The problem of its domain or port says more.
+  if (state === "unreachable") return undefined;
+  if (state !== readiness.State) return `it ${why}`;
+  // A wait's ways out stay with `fleet doctor`, because some of them give data up.
+  const task = view.get("task", readiness.Task ?? "");
+  return readiness.Reason && ((task && waitOf(task)?.Problem) ?? readiness.Reason);
 }

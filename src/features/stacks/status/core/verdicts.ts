@@ -89,7 +89,7 @@ function ownProblems({ bySubject }: Evidence, app: App): Problem[] {
 function rankOf(problem: Problem): number {
   // A service that waits for another one is down, and is not the cause.
   if (problem.Tasks || problem.IsDown) return problem.Kind === "node-wait" ? 1 : 0;
-  if (problem.LacksData || problem.Kind === "domain-port") return 2;
+  if (problem.LacksData || ["domain-port", "port-address"].includes(problem.Kind)) return 2;
   return problem.Severity === "error" || problem.Failover ? 3 : 4;
 }
 

@@ -1,15 +1,16 @@
 /**
- * Assesses one service of a deployment from its tasks: whether it has failed, when it meets the
- * deployment's goal, and when it counts as stable.
+ * Applies a deployment's time limits to the judge's answer on one service: whether it has failed,
+ * when it meets the deployment's goal, and when it counts as stable.
  */
-import { stateOf } from "@/src/core/orchestrator/service_state.ts";
+import type { ServiceState } from "@/src/core/orchestrator/service_state.ts";
+import { type Judgement, judgeService } from "@/src/core/serving/judge.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import { awaitedBy, isOptional } from "@/src/model/services/dependencies.ts";
 import { type Task, wasRefused } from "@/src/model/tasks/task.ts";
 import { withCrashes } from "@/src/model/tasks/task_restarts.ts";
 import type { Progress } from "../../records/model/stack.ts";
 import { MAX_SENTENCE_CHARS } from "../../versions/core/version_limits.ts";
-import { findingOf } from "../observation.model.ts";
+import { RESULT_OF_ANSWER } from "../../records/model/finding.ts";
 import { hopelessCause } from "./blocked_services.ts";
 import type { Context, Subject } from "./assessed_service.ts";
 import {
@@ -35,7 +36,9 @@ export interface Assessment {
   readonly awaited: readonly string[];
   /** Set if the service has failed but is optional, so that the client need not wait for it. */
   readonly warning?: string;
-  /** Why it is unhealthy. */
+  /** When time alone changes the judge's answer. */
+  readonly changesAtMs?: number | undefined;
+  /** Why it is unhealthy or unreachable. */
   readonly sickness?: string | undefined;
   /** Set if it cannot start, so that the verdict need not wait for the others. */
   readonly isHopeless?: boolean;
@@ -43,14 +46,16 @@ export interface Assessment {
 
 /** @param before the service's entry in the deployment's record, from the last assessment */
 export function assessService(context: Context, before: Progress): Assessment {
-  const { view } = context;
+  const { view, nowMs } = context;
   const { Reason: _, Trouble: __, Finding: ___, ...entry } = before;
   const service = view.get("service", before.ID);
   if (!service) {
     const progress = { ...entry, State: "failed", Reason: "the service was removed" } as const;
     return { progress, readyMs: NOT_YET, stableMs: NOT_YET, runsWell: false, awaited: [] };
   }
-  const state = stateOf(view, service, before.Changed, before.MinRunMs);
+  const deployed = { isChanged: before.Changed, minRunMs: before.MinRunMs };
+  const judgement = judgeService(view, service, { nowMs, deployed });
+  const state = withReach(judgement);
   const subject: Subject = {
     ...context,
     service,
@@ -61,7 +66,12 @@ export function assessService(context: Context, before: Progress): Assessment {
   };
   const complaint = state.failure ?? state.sickness;
   if (complaint && isDispensable(subject)) return warnedAbout(entry, complaint);
-  return assessRequired(subject, entry);
+  return assessRequired(subject, entry, judgement);
+}
+
+/** A deployment treats a service that visitors cannot reach like one whose health check fails. */
+function withReach({ run, state, why }: Judgement): ServiceState {
+  return state === "unreachable" ? { ...run, isHealthy: false, sickness: `it ${why}` } : run;
 }
 
 /**
@@ -69,7 +79,7 @@ export function assessService(context: Context, before: Progress): Assessment {
  * says why the service has failed, `Trouble` quotes the error of a task, and `Finding` says how
  * fleet knows that a ready service works.
  */
-function assessRequired(subject: Subject, entry: Progress): Assessment {
+function assessRequired(subject: Subject, entry: Progress, judgement: Judgement): Assessment {
   const { view, deployment, service, state, nowMs } = subject;
   const hopeless = hopelessCause(view, deployment, service, state.tasks);
   const failure = hopeless ?? state.failure ?? crashOf(subject);
@@ -80,7 +90,10 @@ function assessRequired(subject: Subject, entry: Progress): Assessment {
   const State = progressState(subject, Reason, readyMs <= nowMs);
   const Trouble = State === "ready" || hopeless ? undefined : troubleOf(subject, Reason);
   const Finding = State === "ready"
-    ? findingOf({ tasks: state.tasks, isScheduled: service.Schedule !== undefined })
+    ? {
+      Result: RESULT_OF_ANSWER[judgement.answer],
+      Why: judgement.why.slice(0, MAX_SENTENCE_CHARS),
+    }
     : undefined;
   return {
     progress: {
@@ -96,6 +109,7 @@ function assessRequired(subject: Subject, entry: Progress): Assessment {
     awaited: awaitedServices(subject),
     isHopeless: hopeless !== undefined,
     sickness: state.sickness,
+    changesAtMs: judgement.changesAtMs,
   };
 }
 

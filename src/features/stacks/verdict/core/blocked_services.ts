@@ -74,7 +74,7 @@ function lackOfNode(view: View, service: Service, tasks: readonly Task[]): strin
 
 /**
  * Why a required service that the tasks wait for will not come. A dependency that fails within the
- * same deployment is left to `judge.ts`, which fails its dependents with it.
+ * same deployment is left to `deployment_verdict.ts`, which fails its dependents with it.
  */
 function deadDependency(
   view: View,

@@ -8,7 +8,7 @@ import { timeMs } from "@/src/model/meta.ts";
 import { servicesOnNetwork } from "@/src/model/relations.ts";
 import type { Service } from "@/src/model/services/service.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
-import { isDown } from "@/src/model/tasks/task_restarts.ts";
+import { isDown, LONG_RUN_MS } from "@/src/model/tasks/task_restarts.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Deployment } from "../../records/model/stack.ts";
 import { type ServiceState, stateOf } from "@/src/core/orchestrator/service_state.ts";
@@ -17,6 +17,8 @@ import { type ServiceState, stateOf } from "@/src/core/orchestrator/service_stat
 const MAX_SHORT_RUNS = 8;
 /** So many failed tasks of a replica in a row are a loop. Their default delays add up to 15 s. */
 const MAX_SHORT_TASKS = 4;
+/** So many long runs of a new container are a loop, if the deployment has not met its goal. */
+const MAX_LONG_RUNS = 4;
 /** A service without a health check may need this long to answer. */
 const SLOW_START_MS = 180_000;
 /**
@@ -36,16 +38,21 @@ export function hopelessLoops(view: View, deployment: Deployment): Set<string> {
   if (deployment.ReachedAt || deployment.Step !== "judge") return new Set();
   const services = deployment.Services.flatMap(({ ID }) => view.get("service", ID) ?? []);
   const minRunMsById = new Map(deployment.Services.map(({ ID, MinRunMs }) => [ID, MinRunMs]));
+  // Earlier tries do not count, because the person may have mended the cause since.
+  const beganMs = timeMs(deployment.Until) - deployment.TimeoutMs;
   const looping = services.filter((service) =>
-    isLooping(view, service, minRunMsById.get(service.ID))
+    isLooping(view, service, minRunMsById.get(service.ID), beganMs)
   );
   if (looping.length === 0) return new Set();
 
-  // Earlier tries do not count, because the person may have mended the cause since.
-  const beganMs = timeMs(deployment.Until) - deployment.TimeoutMs;
   const triesCountFromMs = Math.max(beganMs, othersAnswerMs(view, services, looping));
-  // One looping service may need another, so all of them must have crashed since that time.
-  const allHaveTried = looping.every((service) => hasTriedSince(view, service, triesCountFromMs));
+  // One looping service may need another, so all of them must have crashed since that time. Here
+  // every exit counts as a crash, also one that `isLooping` excuses.
+  const allHaveTried = looping.every((service) =>
+    lastTriesMs(stateOfTasks(view, service).tasks, beganMs).every((triedMs) =>
+      triedMs >= triesCountFromMs
+    )
+  );
   return new Set(allHaveTried ? looping.map(({ ID }) => ID) : []);
 }
 
@@ -54,17 +61,14 @@ export function hopelessLoops(view: View, deployment: Deployment): Set<string> {
  * @param minRunMs some programs work by exiting with 0 and being restarted. Such an exit after a
  * run of this length is no crash.
  */
-function isLooping(view: View, service: Service, minRunMs: number | undefined): boolean {
+function isLooping(
+  view: View,
+  service: Service,
+  minRunMs: number | undefined,
+  beganMs: number,
+): boolean {
   if (service.Schedule) return false;
-  return lastTriesMs(stateOfTasks(view, service, minRunMs).tasks).length > 0;
-}
-
-/**
- * Whether each loop of a looping service has begun a run since `fromMs`. Here every exit counts as
- * a crash, also one that {@link isLooping} excuses.
- */
-function hasTriedSince(view: View, service: Service, fromMs: number): boolean {
-  return lastTriesMs(stateOfTasks(view, service).tasks).every((triedMs) => triedMs >= fromMs);
+  return lastTriesMs(stateOfTasks(view, service, minRunMs).tasks, beganMs).length > 0;
 }
 
 /** The service's state, in which the failure of an update or of a hook does not count. */
@@ -101,9 +105,12 @@ function othersAnswerMs(
 }
 
 /** For each crash loop among a service's tasks, when its last run began. Empty without a loop. */
-function lastTriesMs(tasks: readonly Task[]): number[] {
+function lastTriesMs(tasks: readonly Task[], beganMs: number): number[] {
   const slots = Map.groupBy(tasks, ({ Slot, NodeID }) => Slot ?? NodeID).values();
-  const tries = [...slots.map(lastTaskOfLoopMs), ...tasks.map(lastRestartOfLoopMs)];
+  const tries = [
+    ...slots.map(lastTaskOfLoopMs),
+    ...tasks.map((task) => lastRestartOfLoopMs(task, beganMs)),
+  ];
   return tries.filter((triedMs) => triedMs !== undefined);
 }
 
@@ -111,10 +118,15 @@ function lastTriesMs(tasks: readonly Task[]): number[] {
  * When the last run began, for a loop within one task, whose node starts the same container again
  * and again. Undefined without such a loop.
  */
-function lastRestartOfLoopMs({ Status, DesiredState }: Task): number | undefined {
-  const { InARow = 0, At: lastCrashAt, RanMs: lastRunMs = 0 } = Status.Restarts ?? {};
+function lastRestartOfLoopMs(task: Task, beganMs: number): number | undefined {
+  const { Status, DesiredState, CreatedAt } = task;
+  const { InARow = 0, Count = 0, At: lastCrashAt, RanMs: lastRunMs = 0 } = Status.Restarts ?? {};
+  // A long run resets `InARow`. `Count` lacks the last run, and an older task's includes its past.
+  const hasLongRuns = lastRunMs >= LONG_RUN_MS && timeMs(CreatedAt) >= beganMs &&
+    Count + 1 >= MAX_LONG_RUNS;
   // `isDown` means that the task lives on, but its program is between two runs.
-  const isLoop = DesiredState === "running" && isDown(Status) && InARow >= MAX_SHORT_RUNS;
+  const isLoop = DesiredState === "running" && isDown(Status) &&
+    (InARow >= MAX_SHORT_RUNS || hasLongRuns);
   return isLoop ? timeMs(lastCrashAt) - lastRunMs : undefined;
 }
 

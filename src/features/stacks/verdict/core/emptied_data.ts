@@ -7,7 +7,7 @@ import { isEvicted, type Task, waitOf } from "@/src/model/tasks/task.ts";
 import { withCrashes } from "@/src/model/tasks/task_restarts.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Deployment, Progress } from "../../records/model/stack.ts";
-import { reasonOf } from "./judge.ts";
+import { reasonOf } from "./deployment_verdict.ts";
 import { MAX_SENTENCE_CHARS } from "../../versions/core/version_limits.ts";
 
 /** The deployment, with a plain reason in place of each advice about lost data. */

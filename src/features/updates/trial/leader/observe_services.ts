@@ -1,16 +1,16 @@
-/**
- * One poll in the trial of a safe update: finds out whether each service runs, and whether its
- * ports answer the probes that the old version answered.
- */
+/** One poll in the trial of a safe update: asks the nodes about each service, and then the judge. */
+import { judgeService } from "@/src/core/serving/judge.ts";
+import type { Probed } from "@/src/core/serving/probed_ports.ts";
 import type { Service } from "@/src/model/services/service.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { makesSameTasks } from "@/src/model/services/significant_spec.ts";
 import type { Deployment } from "@/src/features/stacks/records/model/stack.ts";
-import type { Finding } from "@/src/features/stacks/records/model/finding.ts";
-import { findingOf } from "@/src/features/stacks/verdict/observation.model.ts";
+import { type Finding, RESULT_OF_ANSWER } from "@/src/features/stacks/records/model/finding.ts";
 import { servicesOf, withNetworkIds } from "../../job/core/records.ts";
 import type { Run } from "../../job/update_run.leader.ts";
-import { isError, sendProbes } from "./repeat_probes.ts";
-import { type Role, runningState } from "./running_state.ts";
+import { servingTask } from "../probes.core.ts";
+import { portsOfTask } from "./probe_containers.ts";
+import { probeDomains, repeatProbes } from "./repeat_probes.ts";
 
 /** The state of one service at one poll. */
 export interface Observation {
@@ -27,8 +27,6 @@ export interface Observation {
   readonly isChanged: boolean;
 }
 
-const NO_PORTS = { Listening: [], Exposed: [] };
-
 export async function observeServices(run: Run, deployment: Deployment): Promise<Observation[]> {
   const observations = await Promise.all(
     servicesOf(run.store, run.stack).map((service) => observeService(run, service, deployment)),
@@ -42,47 +40,59 @@ async function observeService(
   service: Service,
   deployment: Deployment,
 ): Promise<Observation | undefined> {
-  const { store, job } = run;
+  const { store, job, clock } = run;
   const name = service.Spec.Name!;
   const progress = deployment.Services.find(({ ID }) => ID === service.ID);
   // `Working` names the services that ran before the update, and `Before` has their old specs.
   if (!progress && !job.Working.includes(name)) return undefined;
-  const oldSpec = job.Before.Services.find(({ Name }) => Name === name);
-  const isChanged = !oldSpec || !makesSameTasks(withNetworkIds(store, oldSpec), service.Spec);
+  const savedSpec = job.Before.Services.find(({ Name }) => Name === name);
+  const oldSpec = savedSpec && withNetworkIds(store, savedSpec);
 
-  const role: Role = progress ? { kind: "deployed", progress } : { kind: "untouched" };
-  const state = await runningState(run, service, role);
-  if (state.kind !== "running") {
-    const finding = { Service: name, Result: "failed", Why: state.why } as const;
-    return { finding, runId: undefined, isError: state.kind === "quit", isChanged };
-  }
-
-  const ports = state.container.kind === "runs" ? state.container.ports : undefined;
-  // On other networks, a port that is not published may be out of the node's reach.
-  const hasSameNetworks = oldSpec &&
-    networksOf(withNetworkIds(store, oldSpec)) === networksOf(service.Spec);
-  const reachablePorts = ports && hasSameNetworks ? ports.Listening : [];
-  const answers = await sendProbes(run, service, reachablePorts);
-  const listenedBefore = job.Listened?.[name] ?? [];
-  // Only a program that runs all the time must listen where the old version did.
-  const mustKeepPorts = state.container.kind !== "absent" && !state.worksByExiting;
-  const result = findingOf({
-    // A service that the update has left alone may have been unhealthy before.
-    tasks: progress ? state.tasks : [],
-    isScheduled: !!service.Schedule,
-    trial: {
-      answers,
-      before: mustKeepPorts ? listenedBefore : [],
-      ports: ports ?? NO_PORTS,
-    },
+  const answers = await askNode(run, service, oldSpec);
+  const judgement = judgeService(store, service, {
+    nowMs: clock.now(),
+    deployed: { isChanged: false, minRunMs: progress ? progress.MinRunMs : 0 },
+    probed: { ...answers, before: job.Listened?.[name] ?? [], isUntouched: !progress },
   });
+  const { answer, state, why, isDefinite = false } = judgement;
+  // A version stays only once all its services have started.
+  const Result = answer === "starts" ? "failed" : RESULT_OF_ANSWER[answer];
+  const runs = Result !== "failed" || state === "unreachable" || state === "opening";
+  const runId = progress ? judgement.run.sinceMs : 0;
   return {
-    finding: { Service: name, ...result },
-    runId: progress ? state.sinceMs : 0,
-    isError: answers.some(isError),
-    isChanged,
+    finding: { Service: name, Result, Why: why },
+    runId: runs ? runId : undefined,
+    isError: isDefinite,
+    isChanged: !oldSpec || !makesSameTasks(oldSpec, service.Spec),
   };
 }
 
-const networksOf = ({ TaskTemplate }: Service["Spec"]): string =>
+const NO_PORTS = { listening: [], exposed: [], answers: [] };
+
+/** Has the node of a running task list its container's ports, and probe them. */
+async function askNode(
+  run: Run,
+  service: Service,
+  oldSpec: ServiceSpec | undefined,
+): Promise<Omit<Probed, "before" | "isUntouched">> {
+  const task = servingTask(run.store, service.Spec.Name!);
+  if (!task) return { ...NO_PORTS, container: "absent" };
+  const ports = await portsOfTask(run, task).catch(() => "node-silent" as const);
+  if (ports === "node-silent") return { ...NO_PORTS, container: "node-silent" };
+  if (!ports) return { ...NO_PORTS, container: "ended" };
+  // On other networks, a port that is not published may be out of the node's reach.
+  const hasSameNetworks = oldSpec && networksOf(oldSpec) === networksOf(service.Spec);
+  const answers = await Promise.all([
+    repeatProbes(run, service, hasSameNetworks ? ports.Listening : []),
+    probeDomains(run, service, oldSpec),
+  ]);
+  return {
+    container: "runs",
+    listening: ports.Listening,
+    exposed: ports.Exposed,
+    answers: answers.flat(),
+  };
+}
+
+const networksOf = ({ TaskTemplate }: ServiceSpec): string =>
   (TaskTemplate?.Networks ?? []).map(({ Target }) => Target).sort().join();

@@ -1,41 +1,56 @@
-/**
- * Sends the new version of a service the probes that its old version answered before a safe update.
- * The answers show whether the new version works.
- */
+/** Sends the new version of a service the probes that it must answer during a safe update. */
+import type { PortAnswer } from "@/src/core/serving/probed_ports.ts";
+import { domainName } from "@/src/model/domains/domain.ts";
+import { domainsIfValid, domainsIn } from "@/src/model/domains/service_domains.ts";
 import type { Service } from "@/src/model/services/service.ts";
-import { type Answer, isWorse } from "@/src/features/stacks/verdict/observation.model.ts";
-import { probesOfService } from "../probes.core.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { MAX_PROBES, probesOfService } from "../probes.core.ts";
 import type { Probe } from "../../job/model/update.ts";
 import { statusAt } from "./probe_containers.ts";
 import type { Run } from "../../job/update_run.leader.ts";
 
-/** Proxies and apps answer with these statuses while an app starts or migrates. */
-const STILL_STARTING = [502, 503, 504];
+const oldProbes = ({ job }: Run, { Spec }: Service): Probe[] =>
+  job.Probes.filter((probe) => probe.Service === Spec.Name);
 
-/** Repeats the old version's probes, except at ports that the new one has dropped. Errors first. */
-export async function sendProbes(
+/** Repeats the old version's probes, except at ports that the new one has dropped. */
+export function repeatProbes(
   run: Run,
   service: Service,
   listening: readonly string[],
-): Promise<Answer[]> {
-  const { Name, Mode } = service.Spec;
-  const published = Mode?.Replicated?.Replicas === 0 ? [] : probesOfService(service);
-  const isKept = (port: number) =>
-    listening.includes(`${port}/tcp`) || published.some(({ Port }) => Port === port);
-  const probes = run.job.Probes.filter((probe) => probe.Service === Name && isKept(probe.Port));
-  const answers = await Promise.all(probes.map((probe) => sendProbe(run, probe)));
-  return answers.sort((a, b) => Number(isError(b)) - Number(isError(a)));
+): Promise<PortAnswer[]> {
+  const published = probesOfService(service);
+  const isKept = ({ Port }: Probe) =>
+    listening.includes(`${Port}/tcp`) || published.some((probe) => probe.Port === Port);
+  return Promise.all(oldProbes(run, service).filter(isKept).map((probe) => sendProbe(run, probe)));
 }
 
-/** The answer's `status` is the HTTP status, 0 for an answer that is not HTTP, or null for none. */
-async function sendProbe(run: Run, probe: Probe): Promise<Answer> {
+/** Connects to each port to which a domain leads, unless the old version has answered there. */
+export function probeDomains(
+  run: Run,
+  service: Service,
+  oldSpec: ServiceSpec | undefined,
+): Promise<PortAnswer[]> {
+  const name = service.Spec.Name!;
+  const answered = oldProbes(run, service).map(({ Port }) => Port);
+  const domains = (service.Domains ?? [])
+    .filter(({ To, Port }) => To === undefined && !answered.includes(Port));
+  const options = { traefik: true, defaultPort: service.SeenPorts?.Default };
+  const oldDomains = oldSpec && run.job.Working.includes(name) && domains.length > 0
+    ? domainsIfValid(() => domainsIn(oldSpec, options))
+    : [];
+  const byPort = [...Map.groupBy(domains, ({ Port }) => Port)].slice(0, MAX_PROBES);
+  return Promise.all(byPort.map(async ([Port, [first]]) => {
+    const answer = await sendProbe(run, { Service: name, Port });
+    const isNew = !oldDomains.some((old) => old.To === undefined && old.Port === Port);
+    return { ...answer, domain: { name: domainName(first!), isNew } };
+  }));
+}
+
+async function sendProbe(run: Run, probe: Probe): Promise<PortAnswer> {
+  const asked = { port: probe.Port, expectsHttp: probe.Host !== undefined };
   const status = await statusAt(run, probe).catch(() => null);
-  if (status !== 0 || !probe.Tls) return { probe, status };
+  if (status !== 0 || !probe.Tls) return { ...asked, status };
   // The new version may have given up HTTPS for plain HTTP. An HTTPS server answers that with 400.
   const plainStatus = await statusAt(run, { ...probe, Tls: false }).catch(() => null);
-  return { probe, status: plainStatus && plainStatus !== 400 ? plainStatus : status };
+  return { ...asked, status: plainStatus && plainStatus !== 400 ? plainStatus : status };
 }
-
-/** Whether the answer is a server error that a starting app does not explain, such as 500. */
-export const isError = (answer: Answer): boolean =>
-  isWorse(answer) && !!answer.status && !STILL_STARTING.includes(answer.status);

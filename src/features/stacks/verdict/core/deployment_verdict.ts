@@ -19,7 +19,7 @@ const WATCH_MS = 300_000;
  * Returns the deployment's record as it should be now (`next`), and the next time at which it can
  * change without any event (`wakeAtMs`).
  */
-export function judge(
+export function deploymentVerdict(
   view: View,
   deployment: Deployment,
   nowMs: number,
@@ -32,6 +32,7 @@ export function judge(
   const deadlines = [
     untilMs,
     ...assessments.flatMap(({ readyMs, stableMs }) => [readyMs, stableMs]),
+    ...assessments.flatMap(({ changesAtMs }) => changesAtMs ?? []),
     allStableMs(assessments) + RECOVERED_MS,
   ];
   return {
