@@ -255,6 +255,27 @@ Deno.test("a restore pulls the images of then before it stops the app", async ()
   assert.match(world.image()!, /1{64}/);
 });
 
+Deno.test("a restore finds its port taken before it stops the app", async () => {
+  using world = await shopWithJobs();
+  const publish = async (port: number) => {
+    await world.deploy(shopFile("app:1", { front: { image: "web", ports: [`${port}:80`] } }));
+    await world.run();
+  };
+  await publish(8080);
+  await world.ask(`${SHOP}/backup`, {});
+  await publish(9090);
+  world.answers.set("port-users", () => ({ "tcp/8080": "docker-proxy (pid 7)" }));
+  await world.ask(`${SHOP}/restore`, {});
+  assert.deepEqual(await world.run(), []);
+  assert.match(
+    world.state().LastRestore!.Problem!,
+    /docker-proxy \(pid 7\) on h\d has port 8080, which shop_front needs, so nothing was changed/,
+  );
+  world.answers.set("port-users", () => ({}));
+  await world.ask(`${SHOP}/restore`, {});
+  assert((await world.run()).includes("shop_front"));
+});
+
 Deno.test("a restore asks no node for an earlier build, which it gets only with a task", async () => {
   using world = await shopWithJobs();
   for (const digit of "12") {

@@ -39,7 +39,7 @@ export function portsToAsk(view: View, specs: readonly ServiceSpec[]): AskedPort
 }
 
 /** The question about one port. Undefined if a node cannot tell whether a server has this port. */
-function askedPort(spec: ServiceSpec, config: PortConfig): AskedPort | undefined {
+export function askedPort(spec: ServiceSpec, config: PortConfig): AskedPort | undefined {
   const protocol = config.Protocol || "tcp";
   const port = config.PublishedPort!;
   const isVisible = protocol === "tcp" || (protocol === "udp" && port < FIRST_CLIENT_PORT);

@@ -3,6 +3,7 @@
  * fail or be cancelled until it stores `Replacing`. Afterwards it ends only when all data is in
  * place, or when all nodes confirm that they have changed nothing.
  */
+import { checkPortsOfRestore } from "@/src/features/stacks/placement/taken_ports.calls.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import { beginWith, type JobKind } from "@/src/roles/manager/job_runner.ts";
 import { refuseOtherNames } from "@/src/features/volumes/inventory/leader/other_names.ts";
@@ -60,7 +61,11 @@ async function planRestore(run: Restore): Promise<void> {
   await clearReplacingIfUntouched(run);
   if (isOfStack(job)) {
     run.record ??= await recordToRestore(run, job);
-    if (!isStaged(job)) await bringImages(run, job, run.record);
+    if (!isStaged(job)) {
+      const nodeIds = job.Parts.map(({ NodeID }) => NodeID);
+      await checkPortsOfRestore(run, run.record.State.Services, nodeIds);
+      await bringImages(run, job, run.record);
+    }
   }
   // Each attempt builds the requests anew, because a person can mend the repository's address.
   const parts = job.Parts.map((part) => ({ Time: job.Aside, ...part }));
