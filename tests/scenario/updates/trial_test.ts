@@ -207,6 +207,18 @@ Deno.test("a version whose domain leads to a closed port is undone, long before 
   assert.match(said(world), /shop_app does not answer at port 81, to which shop\.lan leads/);
 });
 
+Deno.test("a change of only a domain's port is a safe update too", async () => {
+  for (const hasData of [true, false]) {
+    const file = (port: number) =>
+      shopFile("app:latest", { ports: [], "x-domains": [`shop.lan:${port}`] }, hasData);
+    using world = await withShop(file(80));
+    world.closedPorts.add(81);
+    await world.deploy(file(81), { Safe: true });
+    assert.equal(await world.ended(), "undone");
+    assert.equal(world.store.byName("service", "shop_app")!.Domains![0]!.Port, 80);
+  }
+});
+
 Deno.test("the new port of a domain may open late", async () => {
   for (const [version, seconds] of [[1, 50], [5, 400]] as const) {
     using world = await withShop(withDomain(80));

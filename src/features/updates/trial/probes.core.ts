@@ -3,6 +3,8 @@
  * answered.
  */
 import type { Service } from "@/src/model/services/service.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { domainsIfValid, domainsIn } from "@/src/model/domains/service_domains.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import { isUp } from "@/src/model/tasks/task_restarts.ts";
 import type { View } from "@/src/model/view.ts";
@@ -39,6 +41,15 @@ export function probesOfService({ Spec, Domains = [] }: Service): Probe[] {
     .map(({ TargetPort = 0 }) => probeAt(name, TargetPort));
   const byPort = Map.groupBy([...ofDomains, ...ofPorts], (probe) => probe.Port);
   return [...byPort.values()].map(([first]) => first!);
+}
+
+/** The ports to which the domains in `spec` would lead, if it were the service's spec. */
+export function domainPorts(spec: ServiceSpec, { Domains, SeenPorts }: Service): number[] {
+  // Without domains, any labels for Traefik are another proxy's.
+  const options = { traefik: Domains !== undefined, defaultPort: SeenPorts?.Default };
+  return domainsIfValid(() => domainsIn(spec, options))
+    .filter(({ To }) => To === undefined)
+    .map(({ Port }) => Port);
 }
 
 function probeOfDomain(

@@ -12,12 +12,13 @@ import { KEPT_DAYS, type UpdatePlan } from "../../job/model/update.ts";
 import { servicesOf, withNetworkIds } from "../../job/core/records.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { coverOf, namesOf, titlesOf, withCurrentSpecs } from "../../job/core/covered_data.ts";
+import { domainPorts } from "../../trial/probes.core.ts";
 import { openEntrances } from "../../job/core/open_entrances.ts";
 
 /**
  * The plan, if this deployment is a safe update. Returns undefined for an ordinary deployment:
- * nobody wants a safe one, it starts no new tasks, or there is neither an old version nor data to
- * go back to.
+ * nobody wants a safe one, it changes nothing that could fail, or there is neither an old version
+ * nor data to go back to.
  * @param isWanted the person's choice for this deployment; if undefined, the stack's setting counts
  */
 export function planIfSafe(
@@ -27,16 +28,20 @@ export function planIfSafe(
   isWanted: boolean | undefined,
 ): UpdatePlan | undefined {
   if (!(isWanted ?? view.get("update", stack)?.Settings.Always)) return undefined;
-  const startsNewTasks = (spec: ServiceSpec) => {
-    const old = view.byName("service", spec.Name ?? "");
-    return !old || !makesSameTasks(old.Spec, withNetworkIds(view, spec));
-  };
-  if (!specs.some(startsNewTasks)) return undefined;
+  if (!specs.some((spec) => canFail(view, spec))) return undefined;
   const hasNothingToGoBackTo = servicesOf(view, stack).length === 0 &&
     coverOf(view, stack, specs).parts.length === 0;
   if (hasNothingToGoBackTo) return undefined;
   for (const spec of specs) checkImageStays(view, spec);
   return planUpdate(view, stack, specs);
+}
+
+/** Whether the spec starts new tasks, or leads a domain to a port that had none. */
+function canFail(view: View, spec: ServiceSpec): boolean {
+  const old = view.byName("service", spec.Name ?? "");
+  if (!old || !makesSameTasks(old.Spec, withNetworkIds(view, spec))) return true;
+  const oldPorts = domainPorts(old.Spec, old);
+  return domainPorts(spec, old).some((port) => !oldPorts.includes(port));
 }
 
 /**

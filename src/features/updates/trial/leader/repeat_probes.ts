@@ -1,10 +1,9 @@
 /** Sends the new version of a service the probes that it must answer during a safe update. */
 import type { PortAnswer } from "@/src/core/serving/probed_ports.ts";
 import { domainName } from "@/src/model/domains/domain.ts";
-import { domainsIfValid, domainsIn } from "@/src/model/domains/service_domains.ts";
 import type { Service } from "@/src/model/services/service.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
-import { MAX_PROBES, probesOfService } from "../probes.core.ts";
+import { domainPorts, MAX_PROBES, probesOfService } from "../probes.core.ts";
 import type { Probe } from "../../job/model/update.ts";
 import { statusAt } from "./probe_containers.ts";
 import type { Run } from "../../job/update_run.leader.ts";
@@ -34,14 +33,11 @@ export function probeDomains(
   const answered = oldProbes(run, service).map(({ Port }) => Port);
   const domains = (service.Domains ?? [])
     .filter(({ To, Port }) => To === undefined && !answered.includes(Port));
-  const options = { traefik: true, defaultPort: service.SeenPorts?.Default };
-  const oldDomains = oldSpec && run.job.Working.includes(name) && domains.length > 0
-    ? domainsIfValid(() => domainsIn(oldSpec, options))
-    : [];
+  const oldPorts = oldSpec && run.job.Working.includes(name) ? domainPorts(oldSpec, service) : [];
   const byPort = [...Map.groupBy(domains, ({ Port }) => Port)].slice(0, MAX_PROBES);
   return Promise.all(byPort.map(async ([Port, [first]]) => {
     const answer = await sendProbe(run, { Service: name, Port });
-    const isNew = !oldDomains.some((old) => old.To === undefined && old.Port === Port);
+    const isNew = !oldPorts.includes(Port);
     return { ...answer, domain: { name: domainName(first!), isNew } };
   }));
 }
