@@ -1,4 +1,5 @@
 import type { AgentOptions } from "@/src/model/cluster/agent_options.ts";
+import type { FileUse } from "@/src/base/file_limits.ts";
 import type { PackedEntry } from "@/src/model/project_files/packed_files.ts";
 import type { BuildEnvironment } from "@/src/features/stacks/build/client/build_context.ts";
 import type { FileEnvironment } from "@/src/features/stacks/read/client/file_context.ts";
@@ -28,8 +29,8 @@ export interface InputStream {
   readonly isTTY: boolean;
   /** Whether it is a pipe, or a file that is not empty. */
   isPiped(): boolean;
-  /** Reads to the end of input. Each call returns the same bytes. */
-  readAll(): Promise<Uint8Array>;
+  /** Reads to the end of input. Each call returns the same bytes. @throws if they are too many */
+  readAll(use: FileUse): Promise<Uint8Array>;
   /** Typed or piped input as it arrives. */
   chunks(): AsyncIterable<Uint8Array>;
   /** With `raw`, each key is delivered as it is pressed, including Ctrl-C. For terminals only. */

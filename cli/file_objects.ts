@@ -123,7 +123,7 @@ export function updateVerb(kind: FileKind) {
 }
 
 function readData(env: CliEnvironment, file: string): Promise<Uint8Array> {
-  return file === "-" ? env.stdin.readAll() : env.readFile(file);
+  return file === "-" ? env.stdin.readAll("other") : env.readFile(file, "other");
 }
 
 export function listVerb(kind: FileKind) {

@@ -6,7 +6,7 @@ type Files = Pick<CliEnvironment, "readFile">;
 /** @throws FleetError invalid if the file cannot be read; the message begins with `flag`, if given */
 export async function readText(env: Files, path: string, flag?: string): Promise<string> {
   try {
-    return new TextDecoder().decode(await env.readFile(path));
+    return new TextDecoder().decode(await env.readFile(path, "other"));
   } catch (error) {
     const start = flag === undefined ? "" : `${flag}: `;
     throw new FleetError("invalid", `${start}cannot read ${path}: ${messageOf(error)}`);

@@ -6,7 +6,7 @@ import { endsOf, type Exit, exitLine, Exits } from "./exits.ts";
 import { HookLines } from "./hook_lines.ts";
 import { stopServices } from "./lifecycle.ts";
 import { logName, LogPrinter } from "./log_printer.ts";
-import { findProject, type Project } from "./project.ts";
+import type { Project } from "./project.ts";
 import { haveEnded, type Look, look, watch } from "./watch.ts";
 import { canBeStopped } from "@/src/model/services/stopped.ts";
 
@@ -25,8 +25,18 @@ interface Options {
   readonly timestamps?: boolean;
 }
 
+interface Subject {
+  /** The named services. */
+  readonly keys: readonly string[];
+  /** The services that `up` starts. */
+  readonly wanted: readonly string[];
+  /** Returns the project with the services that the cluster has now. */
+  readonly findProject: () => Promise<Project>;
+}
+
 export class Attachment {
   readonly #context: VerbContext;
+  readonly #findProject: () => Promise<Project>;
   readonly #keys: readonly string[];
   readonly #wanted: readonly string[];
   readonly #options: Options;
@@ -40,20 +50,20 @@ export class Attachment {
   /** Aborted by Ctrl-C. */
   readonly interrupted: AbortSignal = this.#interrupt.signal;
 
-  /** `keys` are the named services, and `wanted` are the services that `up` starts. */
   constructor(
     context: VerbContext,
-    { keys, wanted }: { readonly keys: readonly string[]; readonly wanted: readonly string[] },
+    { keys, wanted, findProject }: Subject,
     options: Options,
   ) {
     [this.#context, this.#keys, this.#wanted, this.#options] = [context, keys, wanted, options];
+    this.#findProject = findProject;
     this.#beganMs = context.env.now();
   }
 
   /** Shows the output from the time `since` on. Until now, Ctrl-C has only ended the command. */
   async begin(since: string): Promise<void> {
     const { env } = this.#context;
-    const project = await findProject(this.#context, this.#keys, { needsFile: true });
+    const project = await this.#findProject();
     const hooks = new HookLines(Date.parse(since), !this.#options.noLogPrefix);
     this.#begun = { project, hooks, exits: new Exits(Date.parse(since)) };
     this.#stopListening = env.onInterrupt(() =>

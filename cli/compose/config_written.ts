@@ -31,7 +31,7 @@ export async function readWritten(
   const model = await writtenModel(texts, {
     ...{ ...how, places: { folder, home } },
     lookup: (variable) => variable === "COMPOSE_PROJECT_NAME" ? name : lookup(variable),
-    readText: async (path) => fileText(path, await context.env.readFile(path)),
+    readText: async (path, use) => fileText(path, await context.env.readFile(path, use)),
   });
   const all = mapValues(mappingOf(model["services"]), mappingOf);
   const profiles = how.profile ?? flags.profile ?? lookup("COMPOSE_PROFILES")?.split(",") ?? [];

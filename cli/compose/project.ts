@@ -8,6 +8,7 @@ import type { StackFile } from "@/src/core/stack/stack_file.ts";
 import { neededServices, NO_NEEDS } from "@/src/core/stack/load/unread_files.ts";
 import type { Provide, Provider } from "@/src/features/stacks/read/client/providers.ts";
 import { NoProjectError } from "@/src/features/stacks/read/client/find_compose.ts";
+import type { ReadStack } from "@/src/features/stacks/read/client/read_compose.ts";
 import { readNames } from "@/src/features/stacks/read/client/read_names.ts";
 import { stackFilter } from "@/src/features/stacks/records/stack_filter.client.ts";
 import { unknownService } from "@/src/features/stacks/request/request.model.ts";
@@ -66,13 +67,25 @@ async function read(
     return Promise.resolve({});
   };
   const { readCompose } = await import("@/src/features/stacks/read/client/read_compose.ts");
-  const { file, lookup, project, inactive = [] } = await readCompose(
-    warns ? context : { ...context, warn: () => {} },
+  const unprinted: string[] = [];
+  const stack = await readCompose(
+    warns ? context : { ...context, warn: (line) => void unprinted.push(line) },
     { ...composeFlags(flags, keys), provide, ...(!needsFiles && { needs: NO_NEEDS }) },
     { stack: flags.projectName },
   );
+  const { file, lookup, project, inactive = [] } = stack;
   checkStackName(project!);
-  return { name: project!, file, lookup, active: Object.keys(file.services), inactive, providers };
+  const active = Object.keys(file.services);
+  /**
+   * Hands the files to a deployment, and prints their warnings. Undefined if the deployment must
+   * read them itself, to run the providers or to judge a file that could not be read.
+   */
+  const forDeployment = (): ReadStack | undefined => {
+    if (providers.length > 0 || stack.unread.size > 0) return undefined;
+    for (const line of unprinted) context.warn(line);
+    return stack;
+  };
+  return { name: project!, file, lookup, active, inactive, providers, forDeployment };
 }
 
 /** After a mistake, the whole reader runs, because it names the place and the way out. */
@@ -118,7 +131,7 @@ function checkKeys(keys: readonly string[], known: readonly string[]): void {
 export async function findProject(
   context: VerbContext,
   keys: readonly string[],
-  { needsFile = false, namesOnly = false } = {},
+  { namesOnly = false } = {},
 ): Promise<Project> {
   const { projectName, file: names } = projectFlags(context);
   const variable = (name: string) => context.env.variable(name);
@@ -130,10 +143,10 @@ export async function findProject(
     providers: [],
     lookup: variable,
   });
-  const inFiles = projectName === undefined || names || needsFile
+  const inFiles = projectName === undefined || names
     ? await (namesOnly ? readOnlyNames : read)(context, keys).catch((error) => {
       const name = variable("COMPOSE_PROJECT_NAME");
-      if (needsFile || !name || !(error instanceof NoProjectError)) throw error;
+      if (!name || !(error instanceof NoProjectError)) throw error;
       return withoutFiles(name);
     })
     : withoutFiles(projectName);

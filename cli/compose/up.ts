@@ -13,7 +13,14 @@ import { putService } from "../service/shared.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { Attachment } from "./attachment.ts";
 import { addTimeoutFlag, checkTimeout, startServices } from "./lifecycle.ts";
-import { findProject, isQuiet, type Project, projectFlags, withDependencies } from "./project.ts";
+import {
+  isQuiet,
+  type Project,
+  projectFlags,
+  projectInCluster,
+  readProject,
+  withDependencies,
+} from "./project.ts";
 import { untilStarted } from "./until_started.ts";
 import { createUnused } from "./unused.ts";
 import { linesOf, verdictsOn } from "../jobs/readiness.ts";
@@ -53,10 +60,11 @@ export const verb = defineVerb({
   async run(given, keys, typed) {
     const flags = { ...typed, quiet: isQuiet(given, typed) };
     checkFlags(flags);
-    const project = await findProject(given, keys, { needsFile: true });
+    const inFiles = await readProject(given, keys);
+    const findProject = () => projectInCluster(given, keys, inFiles);
+    const project = await findProject();
     const all = Object.keys(project.file!.services);
     const named = [
-      ...keys,
       ...flags.attach ?? [],
       ...flags.noAttach ?? [],
       flags.exitCodeFrom ?? [],
@@ -85,7 +93,9 @@ export const verb = defineVerb({
     // Standard output belongs to the containers.
     const context = dryRun ? given : { ...given, print: given.warn };
     const isDetached = flags.detach || flags.wait || flags.noStart || dryRun;
-    const attachment = isDetached ? undefined : new Attachment(given, { keys, wanted }, flags);
+    const attachment = isDetached
+      ? undefined
+      : new Attachment(given, { keys, wanted, findProject }, flags);
     const fail = async (error: unknown): Promise<never> => {
       await attachment?.close();
       throw error;
@@ -114,11 +124,10 @@ export const verb = defineVerb({
           );
         },
       },
+      inFiles.forDeployment(),
     ).catch(fail);
     if (!code && !dryRun) {
-      const now = flags.noStart
-        ? (await findProject(given, keys, { needsFile: true })).deployed
-        : [];
+      const now = flags.noStart ? (await findProject()).deployed : [];
       const created = now.filter(({ key, service }) =>
         wanted.includes(key) && isOnlyCreated(service)
       );

@@ -34,7 +34,7 @@ export async function readContexts(env: CliEnvironment): Promise<Contexts> {
   const file = path(env);
   let bytes: Uint8Array;
   try {
-    bytes = await env.readFile(file);
+    bytes = await env.readFile(file, "other");
   } catch (error) {
     if (kindOf(error) === "not-found" || !await env.exists(file)) {
       return { current: DEFAULT_CONTEXT, contexts: {} };

@@ -138,7 +138,7 @@ async function readSecrets(
       // Validate the name, because it comes from the source cluster. With a slash, it could point
       // to a file outside the folder.
       checkFileObjectName("secret", Name);
-      out.set(Name, (await env.readFile(`${folder}/${Name}`)).toBase64());
+      out.set(Name, (await env.readFile(`${folder}/${Name}`, "other")).toBase64());
     } catch (error) {
       // Ignore a secret that has no file: the plan reports it as missing.
       if (!["invalid", "not-found"].includes(kindOf(error))) throw error;

@@ -97,7 +97,7 @@ async function install(
 ): Promise<void> {
   const releases = (from ?? env.variable("FLEET_RELEASES"))?.replace(/\/$/, "");
   // Send the local release key to the new machine, which uses the key to verify its upgrades.
-  const key = await env.readFile(RELEASE_KEY).then(
+  const key = await env.readFile(RELEASE_KEY, "other").then(
     (bytes) => new TextDecoder().decode(bytes).trim(),
     (error) => {
       if (unsigned || kindOf(error) === "not-found") return "";
@@ -142,7 +142,7 @@ async function install(
     );
   }
   warn(`Installing this fleet on ${machine} …`);
-  const executable = await env.readFile(own);
+  const executable = await env.readFile(own, "release");
   const digest = await crypto.subtle.digest("SHA-256", executable as Uint8Array<ArrayBuffer>);
   const sum = new Uint8Array(digest).toHex();
   const script = new TextDecoder().decode(await env.installScript());

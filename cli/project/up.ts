@@ -8,6 +8,7 @@ import {
   readUncheckedInput,
   type StackInput,
 } from "@/src/features/stacks/read/client/stack_input.ts";
+import type { ReadStack } from "@/src/features/stacks/read/client/read_compose.ts";
 import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { followWithMembers, isOwner } from "../compose/members.ts";
@@ -92,17 +93,19 @@ const define = (command: FleetCommand) =>
 
 export const verb = defineVerb({ define, run: up });
 
-/** Deploys the project, or only `services` and what they depend on. Returns the exit code. */
+/**
+ * Deploys the project, or only `services` and what they depend on. Returns the exit code.
+ * @param earlier the project's files, if the caller has read them already
+ */
 export async function up(
   context: VerbContext,
   services: readonly string[],
   given: UpFlags,
+  earlier?: ReadStack,
 ): Promise<number | void> {
   const flags = deployFlags(context, services, given);
-  const input = await readUncheckedInput(context, given.projectName, {
-    ...flags,
-    hasImage: imageCheck(context),
-  });
+  const inputFlags = { ...flags, hasImage: imageCheck(context) };
+  const input = await readUncheckedInput(context, given.projectName, inputFlags, earlier);
   const { name: stack, services: specs } = input.desired;
   if (specs.length === 0) {
     throw new FleetError(

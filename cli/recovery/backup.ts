@@ -27,7 +27,7 @@ export const verb = defineVerb({
       ),
   async run({ client, env, print, warn }, [file = ""], flags) {
     if (flags.inspect) {
-      const bytes = await env.readFile(file);
+      const bytes = await env.readFile(file, "backup");
       const facts = await inspectBackup(client, bytes, await passphrase(env, flags, "known"));
       if (flags.format === "json") return printJson({ print }, facts);
       return env.stdout.write(factsText(facts, env.now()));
@@ -53,9 +53,11 @@ export const verb = defineVerb({
     const bytes = new Uint8Array(await response.arrayBuffer());
     await env.replaceFile(file, bytes);
     // Read the file back: a backup that cannot be opened is useless.
-    const facts = await inspectBackup(client, await env.readFile(file), word).catch((cause) => {
-      throw new FleetError("corrupt", `${file} was written but cannot be read back`, { cause });
-    });
+    const facts = await inspectBackup(client, await env.readFile(file, "backup"), word).catch(
+      (cause) => {
+        throw new FleetError("corrupt", `${file} was written but cannot be read back`, { cause });
+      },
+    );
     if (flags.format === "json") return printJson({ print }, facts);
     if (flags.quiet) return;
     env.stdout.write(factsText(facts, env.now()));
@@ -68,5 +70,5 @@ export const verb = defineVerb({
 function exists(env: CliEnvironment, file: string): Promise<boolean> {
   // Only a "not found" error proves that nothing exists at the path. Reading also fails if the path
   // is a folder or another user's file.
-  return env.readFile(file).then(() => true, (error) => kindOf(error) !== "not-found");
+  return env.readFile(file, "other").then(() => true, (error) => kindOf(error) !== "not-found");
 }

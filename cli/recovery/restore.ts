@@ -60,7 +60,7 @@ export const verb = defineVerb({
     if (await isStackName(client, file)) {
       const sentence =
         `fleet restore brings back a whole cluster from a file or repository, and not the stack ${file}: for its data, use fleet stack restore ${file}`;
-      const isFile = await env.readFile(file).then(() => true, () => false);
+      const isFile = await env.readFile(file, "backup").then(() => true, () => false);
       if (!isFile && !await isRepository(env, file)) throw new FleetError("not-found", sentence);
       warn(sentence);
     }
@@ -77,7 +77,7 @@ export const verb = defineVerb({
         `--snapshot and --env need a repository, and ${file} is none`,
       );
     }
-    const bytes = await env.readFile(file);
+    const bytes = await env.readFile(file, "backup");
     const word = await passphrase(env, flags, "known");
     await ensureAgent(context);
     const found = await inspectBackup(client, bytes, word);
@@ -128,6 +128,6 @@ export const verb = defineVerb({
 
 /** A folder of restic has the file `config`. */
 async function isRepository(env: CliEnvironment, source: string): Promise<boolean> {
-  const isFile = (path: string) => env.readFile(path).then(() => true, () => false);
+  const isFile = (path: string) => env.readFile(path, "backup").then(() => true, () => false);
   return isRemoteRepository(source) ? !await isFile(source) : await isFile(`${source}/config`);
 }

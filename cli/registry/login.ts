@@ -28,7 +28,7 @@ export const verb = defineVerb({
     }
     const Username = username ?? await env.stdin.readLine({ prompt: "User name: " });
     const typed = passwordStdin
-      ? new TextDecoder().decode(await env.stdin.readAll()).replace(/\r?\n$/, "")
+      ? new TextDecoder().decode(await env.stdin.readAll("other")).replace(/\r?\n$/, "")
       : await env.stdin.readLine({ prompt: "Password: ", hidden: true });
     if (!Username || !typed) {
       throw new FleetError("invalid", "a login needs a user name and a password");

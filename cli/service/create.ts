@@ -80,7 +80,7 @@ async function environmentOf(env: CliEnvironment, flags: CreateFlags): Promise<s
   const variable = (name: string) => env.variable(name);
   const entries: string[] = [];
   for (const path of flags.envFile ?? []) {
-    const text = fileText(path, await env.readFile(path));
+    const text = fileText(path, await env.readFile(path, "variables"));
     entries.push(...parseEnvironmentFile(path, text, variable));
   }
   for (const text of flags.env ?? []) entries.push(withValue(text, variable));

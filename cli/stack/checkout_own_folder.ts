@@ -76,7 +76,7 @@ async function wantedEntries(
     if (isMark(name) && hasProject && await kindAt(path) === "missing") continue;
     const isDotEnv = path === `${OwnPath}/.env`;
     const bytes = isDotEnv && await kindAt(path) === "file"
-      ? updatedDotEnv(env, await env.readFile(path), entry.bytes)
+      ? updatedDotEnv(env, await env.readFile(path, "variables"), entry.bytes)
       : entry.bytes;
     const access = own.Access.find(({ Path }) => Path === name);
     const owner = access && { uid: access.Uid, gid: access.Gid };

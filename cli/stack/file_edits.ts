@@ -1,5 +1,6 @@
 /** Finds what a project's files on this machine lack of the edits in the cluster. Writes nothing. */
 import { kindOf } from "@/src/base/errors.ts";
+import type { FileUse } from "@/src/base/file_limits.ts";
 import { fileText } from "@/src/base/text_file.ts";
 import { absolutePath } from "@/src/core/stack/paths.ts";
 import { withImage } from "@/src/core/stack/write/with_image.ts";
@@ -108,9 +109,9 @@ export class FileEdits {
   read(): Promise<StackInput> {
     const [env, texts] = [this.#env, this.changed()];
     const textAt = (path: string) => texts.get(absolutePath(path, { folder: env.cwd(), home: "" }));
-    const readFile = async (path: string) =>
+    const readFile = async (path: string, use: FileUse) =>
       textAt(path) === undefined
-        ? await env.readFile(path)
+        ? await env.readFile(path, use)
         : new TextEncoder().encode(textAt(path));
     return this.#input.readAgain({
       ...{ readFile, stdin: env.stdin, cwd: () => env.cwd() },
@@ -134,10 +135,13 @@ export class FileEdits {
 
   async #open(path: string) {
     if (!this.#files.has(path)) {
-      const old = await this.#env.readFile(path).then((bytes) => fileText(path, bytes), (error) => {
-        if (kindOf(error) !== "not-found") throw error;
-        return "";
-      });
+      const old = await this.#env.readFile(path, "variables").then(
+        (bytes) => fileText(path, bytes),
+        (error) => {
+          if (kindOf(error) !== "not-found") throw error;
+          return "";
+        },
+      );
       this.#files.set(path, { old, text: old });
     }
     return this.#files.get(path)!;

@@ -47,9 +47,9 @@ export const verb = defineVerb({
     const swarm = await client.get<ApiSwarm>("/swarm");
     if (!flags.rotate) return printRoot(context, swarm, format);
     const read = async (path: string | undefined) =>
-      path === undefined ? undefined : new TextDecoder().decode(await env.readFile(path));
+      path === undefined ? undefined : new TextDecoder().decode(await env.readFile(path, "other"));
     const files = { cert: await read(flags.caCert), key: await read(flags.caKey) };
-    const settings = await withCaFiles(flags, (path) => env.readFile(path));
+    const settings = await withCaFiles(flags, (path) => env.readFile(path, "other"));
     await postUpdate(client, { path: "/swarm", read: swarm }, {
       body: { ...swarm.Spec, CAConfig: rotatedConfig(swarm.Spec.CAConfig, settings, files) },
     });

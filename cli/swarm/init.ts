@@ -42,7 +42,7 @@ export const verb = defineVerb({
   },
   async run(context, _args, given) {
     const { client, env } = context;
-    const flags = { ...given, ...await withCaFiles(given, (path) => env.readFile(path)) };
+    const flags = { ...given, ...await withCaFiles(given, (path) => env.readFile(path, "other")) };
     if (flags.defaultAddrPoolMaskLength !== undefined && !flags.defaultAddrPool) {
       throw new FleetError(
         "invalid",

@@ -30,8 +30,8 @@ export const verb = defineVerb({
     const bytes = flags.tokenFile === undefined
       ? undefined
       : flags.tokenFile === "-"
-      ? await env.stdin.readAll()
-      : await env.readFile(flags.tokenFile);
+      ? await env.stdin.readAll("other")
+      : await env.readFile(flags.tokenFile, "other");
     const token = bytes === undefined
       ? flags.token
       : fileText(flags.tokenFile ?? "-", bytes).trim();

@@ -26,7 +26,7 @@ export const verb = defineVerb({
     if (Object.keys(flags).length === 0) {
       throw new FleetError("invalid", "nothing to update: name at least one setting");
     }
-    const settings = await withCaFiles(flags, (path) => env.readFile(path));
+    const settings = await withCaFiles(flags, (path) => env.readFile(path, "other"));
     const swarm = await client.get<ApiSwarm>("/swarm");
     await postUpdate(client, { path: "/swarm", read: swarm }, {
       body: changedSettings(swarm.Spec, settings),

@@ -1,4 +1,5 @@
 import { concatBytes } from "@/src/base/concat_bytes.ts";
+import type { FileUse } from "@/src/base/file_limits.ts";
 import { readTar } from "@/src/base/tar_stream.ts";
 import type {
   CliEnvironment,
@@ -94,7 +95,7 @@ export class FakeEnvironment implements CliEnvironment {
     return "/work";
   }
 
-  readFile(path: string): Promise<Uint8Array> {
+  readFile(path: string, _use?: FileUse): Promise<Uint8Array> {
     const written = this.written[path];
     if (written) return Promise.resolve(written);
     const text = this.options.files?.[path];

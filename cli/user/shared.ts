@@ -55,7 +55,7 @@ export async function secretIn(
   if (path === undefined) return undefined;
   let bytes: Uint8Array;
   try {
-    bytes = path === "-" ? await env.stdin.readAll() : await env.readFile(path);
+    bytes = path === "-" ? await env.stdin.readAll("other") : await env.readFile(path, "other");
   } catch (error) {
     throw new FleetError("invalid", `${flag}: cannot read ${path}: ${messageOf(error)}`);
   }

@@ -7,8 +7,11 @@ import { FleetError } from "./errors.ts";
  * because a wrong guess could corrupt a password.
  * @throws FleetError invalid, with the line number
  */
-export function fileText(name: string, bytes: Uint8Array): string {
-  const encoding = getBOMEncoding(bytes) ?? "utf-8";
+export function fileText(name: string, whole: Uint8Array): string {
+  const encoding = getBOMEncoding(whole) ?? "utf-8";
+  // A zero byte is a fault already, so the rest of a large binary file need not be decoded.
+  const zeroAt = encoding === "utf-8" ? whole.indexOf(0) : -1;
+  const bytes = zeroAt < 0 ? whole : whole.subarray(0, zeroAt + 1);
   try {
     const text = new TextDecoder(encoding, { fatal: true }).decode(bytes);
     if (!text.includes("\0")) return text;

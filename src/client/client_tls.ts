@@ -17,7 +17,7 @@ export function tlsOptions(tls: ClientTls) {
 /** The variables and files that credentials come from. */
 interface TlsEnvironment {
   variable(name: string): string | undefined;
-  readFile(path: string): Promise<Uint8Array>;
+  readFile(path: string, use: "other"): Promise<Uint8Array>;
 }
 
 const FILES = { ca: "ca.pem", cert: "cert.pem", key: "key.pem" } as const;
@@ -45,7 +45,7 @@ export async function clientTls(
   }
   const read = async (name: string) => {
     try {
-      return new TextDecoder().decode(await env.readFile(`${folder}/${name}`));
+      return new TextDecoder().decode(await env.readFile(`${folder}/${name}`, "other"));
     } catch (error) {
       throw new FleetError("invalid", `cannot read ${folder}/${name}: ${messageOf(error)}`);
     }

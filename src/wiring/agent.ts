@@ -1,4 +1,5 @@
 import { dirname, resolve } from "node:path";
+import { readSettingSync } from "../adapters/host/limited_file.ts";
 import type { AgentOptions } from "../model/cluster/agent_options.ts";
 import type { CliEnvironment } from "@/cli/environment.ts";
 import { messageOf } from "../base/errors.ts";
@@ -153,7 +154,7 @@ async function reload(
 
 function readIfThere(path: string): string {
   try {
-    return Deno.readTextFileSync(path);
+    return readSettingSync(path);
   } catch (error) {
     if (error instanceof Deno.errors.NotFound) return "";
     throw error;

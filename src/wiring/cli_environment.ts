@@ -1,3 +1,4 @@
+import { readLimitedFile, readLimitedStream } from "../adapters/host/limited_file.ts";
 import { realClock } from "../adapters/host/real_clock.ts";
 import { sleep } from "../base/clock.ts";
 import { writeAll } from "../base/duplex.ts";
@@ -34,8 +35,8 @@ export function cliEnvironment(build: BuildInfo): CliEnvironment {
     stdin: input(),
     variable: (name) => Deno.env.get(name),
     cwd: () => Deno.cwd(),
-    readFile: (path) =>
-      Deno.readFile(path).catch((cause) => {
+    readFile: (path, use) =>
+      readLimitedFile(path, use).catch((cause) => {
         if (!(cause instanceof Deno.errors.NotFound)) throw cause;
         throw new FleetError("not-found", `no such file: ${path}`, { cause });
       }),
@@ -173,7 +174,7 @@ function input(): InputStream {
         return !Deno.stdin.isTerminal();
       }
     },
-    readAll: () => all ??= new Response(Deno.stdin.readable).bytes(),
+    readAll: (use) => all ??= readLimitedStream("standard input", Deno.stdin.readable, use),
     chunks,
     setRaw: (raw) => Deno.stdin.setRaw(raw),
     // The read blocks on purpose. Hidden input puts the terminal in raw mode, and no other code may

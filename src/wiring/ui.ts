@@ -1,4 +1,5 @@
 import { isLoopback, reachableUrl, serveHttp } from "../adapters/host/http_server.ts";
+import { readLimitedFile } from "../adapters/host/limited_file.ts";
 import { realClock, realRandom } from "../adapters/host/real_clock.ts";
 import { createUi } from "../api/ui/app.ts";
 import { UiSessions } from "../api/ui/sessions.ts";
@@ -104,7 +105,7 @@ async function readTls({ certFile, keyFile }: ServeUiOptions) {
 
 async function readPem(flag: string, path: string): Promise<string> {
   try {
-    return await Deno.readTextFile(path);
+    return new TextDecoder().decode(await readLimitedFile(path, "other"));
   } catch (error) {
     throw new FleetError("invalid", `${flag} ${path}: ${messageOf(error)}`);
   }

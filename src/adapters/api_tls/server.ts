@@ -1,4 +1,5 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
+import { readSettingSync } from "../host/limited_file.ts";
 import type * as tls from "node:tls";
 import { close } from "../../base/duplex.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
@@ -249,7 +250,7 @@ function readPem(flag: string, path: string): string {
     if (flag === "--tlskey" && ((mode ?? 0) & 0o077) !== 0) {
       throw new FleetError("forbidden", `${path} is open to others: chmod 600 ${path}`);
     }
-    return Deno.readTextFileSync(path);
+    return readSettingSync(path);
   } catch (error) {
     if (error instanceof FleetError) throw error;
     throw new FleetError("invalid", `${flag} ${path}: ${messageOf(error)}`, { cause: error });

@@ -1,4 +1,5 @@
 import { Buffer } from "node:buffer";
+import { readLimitedFile } from "../host/limited_file.ts";
 import { createVerify } from "node:crypto";
 import { basename } from "node:path";
 import { FleetError, messageOf } from "../../base/errors.ts";
@@ -190,7 +191,7 @@ function firstLine(bytes: Uint8Array | undefined): string | undefined {
 /** Reads a file or URL; undefined when it does not exist. @throws FleetError unavailable */
 async function read(path: string): Promise<Uint8Array | undefined> {
   try {
-    return isUrl(path) ? await fetchFile(path) : await Deno.readFile(path);
+    return isUrl(path) ? await fetchFile(path) : await readLimitedFile(path, "release");
   } catch (error) {
     if (error instanceof Deno.errors.NotFound) return undefined;
     throw new FleetError("unavailable", `cannot fetch ${path}: ${messageOf(error)}`);

@@ -17,10 +17,11 @@ const tooLong = (maxBytes: number): FleetError =>
  * Like {@link bodyText}, for a person who is logged in. It reads on after the limit, because over
  * HTTP/2 a client that is still sending gets a reset in place of the answer.
  */
-export async function personsBody({ body }: Request, maxBytes: number): Promise<string> {
+export async function personsBody({ body, headers }: Request, maxBytes: number): Promise<string> {
   if (!body) return "";
-  const kept = body.values({ preventCancel: true });
   try {
+    if (Number(headers.get("content-length")) > maxBytes) throw tooLong(maxBytes);
+    const kept = body.values({ preventCancel: true });
     return await readText(kept, { maxBytes, tooLong: () => tooLong(maxBytes) });
   } catch (error) {
     let thrown = 0;

@@ -130,7 +130,7 @@ export class ComposeReader {
     const lookup = await includedLookup(this.#context, include);
     const texts: ComposeText[] = [];
     for (const path of paths) {
-      texts.push({ name: path, text: await readNamedFile(this.#context, at, path) });
+      texts.push({ name: path, text: await readNamedFile(this.#context, at, path, "compose") });
     }
     const ownOptions = { ...options, places: { ...options.places, folder }, lookup };
     const file = await new ComposeReader({ options: ownOptions, state }, chain).readAll(

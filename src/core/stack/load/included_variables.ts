@@ -25,7 +25,7 @@ export async function includedLookup(outer: LoadContext, include: Include): Prom
   };
   if (include.envFiles) {
     for (const path of include.envFiles) {
-      addVariables(path, await readNamedFile(outer, include.at, path));
+      addVariables(path, await readNamedFile(outer, include.at, path, "variables"));
     }
     return lookup;
   }
@@ -47,7 +47,7 @@ function readDefaultEnvFile(
   { options, state }: LoadContext,
   path: string,
 ): Promise<string | undefined> {
-  return options.readText(path).catch((error) => {
+  return options.readText(path, "variables").catch((error) => {
     if (isAbsent(error)) return undefined;
     if (error instanceof FleetError) throw error;
     state.remarks.notes.push(`${path} cannot be read: ${messageOf(error)}`);

@@ -4,6 +4,7 @@
  */
 
 import { FleetError, messageOf } from "../../../base/errors.ts";
+import type { FileUse } from "../../../base/file_limits.ts";
 import type { BaseFolders } from "../paths.ts";
 import type { Rules } from "../rules.ts";
 import { interpolateFile, type Lookup } from "../variables/interpolate.ts";
@@ -31,7 +32,7 @@ export interface LoadOptions {
    * absolute.
    * @throws FleetError not-found if there is no such file
    */
-  readText(path: string): Promise<string>;
+  readText(path: string, use: FileUse): Promise<string>;
   /** Called with each text that can have variables, as it is written. */
   readonly onText?: (source: Source, path: Path, template: string) => void;
   /** `false` keeps `${…}` unchanged. */
@@ -124,9 +125,10 @@ export async function readNamedFile(
   { options }: LoadContext,
   at: Cursor,
   path: string,
+  use: FileUse,
 ): Promise<string> {
   try {
-    return await options.readText(path);
+    return await options.readText(path, use);
   } catch (error) {
     return at.fail(`${path} cannot be read: ${messageOf(error)}`);
   }

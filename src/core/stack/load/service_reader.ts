@@ -98,7 +98,8 @@ export class ServiceReader {
   async #extendedFile(at: Cursor, path: string): Promise<Source> {
     const known = this.#extendedFiles.get(path);
     if (known) return known;
-    const source = parseSource(this.#context, path, await readNamedFile(this.#context, at, path));
+    const text = await readNamedFile(this.#context, at, path, "compose");
+    const source = parseSource(this.#context, path, text);
     this.#extendedFiles.set(path, source);
     return source;
   }
@@ -114,7 +115,7 @@ export class ServiceReader {
     isRequired = true,
   ): Promise<string | undefined> {
     const { options, state } = this.#context;
-    const text = await options.readText(path).catch((error) => {
+    const text = await options.readText(path, "service").catch((error) => {
       // An optional file may be missing, but if it exists, it must be readable.
       if (!isRequired && isAbsent(error)) return undefined;
       const fail = () => at.fail(`${path} cannot be read: ${messageOf(error)}`);

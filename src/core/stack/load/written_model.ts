@@ -97,14 +97,14 @@ class Reader {
     const lookup: Lookup = (name) => outer(name) ?? own.get(name);
     // Only the default file may be missing.
     for (const path of envFiles ?? [`${folder}/.env`]) {
-      const text = await readText(path).catch((error) =>
+      const text = await readText(path, "variables").catch((error) =>
         !envFiles && kindOf(error) === "not-found" ? "" : Promise.reject(error)
       );
       const values = parseDotEnv(path, text, lookup, undefined, { rules: "compose" });
       for (const [name, value] of values) own.set(name, value);
     }
     const texts: ComposeText[] = [];
-    for (const name of paths) texts.push({ name, text: await readText(name) });
+    for (const name of paths) texts.push({ name, text: await readText(name, "compose") });
     return await this.readAll(texts, { ...places, folder }, lookup);
   }
 
@@ -126,7 +126,9 @@ class Reader {
     const key = (at.isMap ? at.child("service") : at).text();
     const namesFile = at.isMap && !at.child("file").isNull;
     const path = namesFile ? localPath(at.child("file"), places) : undefined;
-    const source = path ? this.#parse(path, await this.#options.readText(path), lookup) : at.source;
+    const source = path
+      ? this.#parse(path, await this.#options.readText(path, "compose"), lookup)
+      : at.source;
     const base = new Map(topOf(source).child("services").entries()).get(key);
     if (!base) throw new FleetError("invalid", `${at.place}: ${source.name} has no service ${key}`);
     const folder = path ? folderOf(path) : places.folder;

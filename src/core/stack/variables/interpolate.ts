@@ -170,10 +170,21 @@ class Template {
       const c = this.#text[this.#position];
       if (c === end) return out;
       if (c === undefined) throw this.#syntaxError();
-      this.#position++;
-      if (c === "$") out += this.#variable(nesting, live);
-      else out += c;
+      if (c === "$") {
+        this.#position++;
+        out += this.#variable(nesting, live);
+      } else out += this.#plainText(end);
     }
+  }
+
+  /** Reads up to a dollar sign or `end`, in one piece: single characters take 40 bytes each. */
+  #plainText(end: string | undefined): string {
+    const start = this.#position;
+    for (; this.#position < this.#text.length; this.#position++) {
+      const c = this.#text[this.#position];
+      if (c === "$" || c === end) break;
+    }
+    return this.#text.slice(start, this.#position);
   }
 
   /** Reads the rest of a variable after its dollar sign. */

@@ -54,16 +54,18 @@ export async function readRepoStack(place: RepoStackPlace): Promise<ReadRepoStac
 
 async function read({ root, stack, ageKey, rules }: RepoStackPlace): Promise<ReadRepoStack> {
   const files = new RepoFiles(root, stack.folder);
+  // A repository has one limit for files of every use.
+  const readFile = async (path: string) => await withoutSops(path, await files.read(path), ageKey);
   const env: FileEnvironment = {
     // A compose file named `-` is an ordinary file here.
     stdin: { readAll: () => files.read("-") },
     variable: () => undefined,
     cwd: () => files.here,
-    readFile: async (path) => await withoutSops(path, await files.read(path), ageKey),
+    readFile,
     exists: async (path) => !isAbsolute(path) || await files.has(path),
     checkout: root,
     examinePath: async (path, _packs, hollow) =>
-      await examinePath(await files.inside(path), env.readFile, hollow),
+      await examinePath(await files.inside(path), readFile, hollow),
   };
   const input = await readStackInput({ env, warn: () => {} }, stack.name, { rules });
   const { file, lookup, request } = input;
@@ -104,7 +106,7 @@ async function read({ root, stack, ageKey, rules }: RepoStackPlace): Promise<Rea
 function recorded(env: FileEnvironment, source: Lookup) {
   const [contents, variables] = [new Map<string, string>(), new Map<string, string>()];
   const readFile = async (path: string) => {
-    const bytes = await env.readFile(path);
+    const bytes = await env.readFile(path, "other");
     contents.set(path, bytes.toBase64());
     return bytes;
   };

@@ -34,7 +34,7 @@ export const configFolder = (env: Environment): string =>
   env.variable("DOCKER_CONFIG") || `${env.variable("HOME") ?? ""}/.docker`;
 
 const readText = (env: Environment, path: string): Promise<string | undefined> =>
-  env.readFile(path).then((bytes) => new TextDecoder().decode(bytes), () => undefined);
+  env.readFile(path, "other").then((bytes) => new TextDecoder().decode(bytes), () => undefined);
 
 /** Undefined if the file is missing or broken. As in Docker, a broken file is only a warning. */
 export async function readDockerConfig(

@@ -62,7 +62,7 @@ export async function hideValues(
   for (const { source } of build.secrets ?? []) {
     const { file: path, environment } = file.secrets[source] ?? {};
     if (environment !== undefined) log.hide(lookup(environment) ?? "");
-    if (path !== undefined) log.hide(new TextDecoder().decode(await env.readFile(path)));
+    if (path !== undefined) log.hide(new TextDecoder().decode(await env.readFile(path, "other")));
   }
 }
 

@@ -20,7 +20,7 @@ export async function readCheckoutMark(
   const isFromGit = env.checkout !== undefined;
   if (isFromGit || !await env.exists(path)) return undefined;
   try {
-    const text = new TextDecoder().decode(await env.readFile(path));
+    const text = new TextDecoder().decode(await env.readFile(path, "other"));
     const mark = decode(CheckoutMark, maybeJson(text), CHECKOUT_FILE);
     return mark.Stack === stack ? mark : undefined;
   } catch (error) {
@@ -39,7 +39,7 @@ export function withFormerPlaces(env: FileEnvironment, mark: CheckoutMark): File
   return {
     variable,
     cwd: () => env.cwd(),
-    readFile: (path) => env.readFile(path),
+    readFile: (path, use) => env.readFile(path, use),
     exists: (path) => env.exists(path),
     stdin: env.stdin,
   };

@@ -2,6 +2,7 @@
  * What reading a project needs from its machine. The command line gives the person's files and
  * shell, and a deployment from Git gives a checkout.
  */
+import type { FileUse } from "@/src/base/file_limits.ts";
 import type { FoundPath } from "@/src/core/stack/project_files/project_paths.ts";
 import type { PathAccess } from "../../records/model/stack.ts";
 
@@ -11,8 +12,8 @@ export interface FileEnvironment {
   variable(name: string): string | undefined;
   /** The working directory, absolute. */
   cwd(): string;
-  /** @throws when the file cannot be read */
-  readFile(path: string): Promise<Uint8Array>;
+  /** @throws when the file cannot be read, or is too large for its use */
+  readFile(path: string, use: FileUse): Promise<Uint8Array>;
   /**
    * Whether a file or folder exists. Always true for a path that is not absolute, such as a URL.
    */
@@ -32,7 +33,7 @@ export interface FileEnvironment {
    * folder, and only until the next commit, so no service can mount it.
    */
   readonly checkout?: string;
-  readonly stdin: { readAll(): Promise<Uint8Array> };
+  readonly stdin: { readAll(use: FileUse): Promise<Uint8Array> };
 }
 
 /** What reading a stack needs. */

@@ -83,7 +83,7 @@ async function dotEnvLayout(
   path: string,
   unshown: OnDisk["Unshown"],
 ): Promise<string | undefined> {
-  const bytes = await env.readFile(path).catch(() => undefined);
+  const bytes = await env.readFile(path, "other").catch(() => undefined);
   if (!bytes || bytes.length > MAX_DOT_ENV_BYTES) return undefined;
   const variables = [...unshown?.Variables ?? [], ...Project?.Variables ?? []];
   const values = new Map(variables.map(({ Name, Value = "" }) => [Name, Value]));

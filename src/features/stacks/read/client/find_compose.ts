@@ -182,7 +182,7 @@ async function firstExisting(
 ): Promise<string | undefined> {
   for (const name of names) {
     try {
-      await env.readFile(name);
+      await env.readFile(name, "compose");
       return name;
     } catch (error) {
       throwRefusal(error);
@@ -196,7 +196,7 @@ async function firstExisting(
 async function readComposeText(env: FileEnvironment, name: string): Promise<ComposeText> {
   let bytes: Uint8Array;
   try {
-    bytes = name === "-" ? await env.stdin.readAll() : await env.readFile(name);
+    bytes = name === "-" ? await env.stdin.readAll("compose") : await env.readFile(name, "compose");
   } catch (error) {
     throw new FleetError("invalid", `compose file ${name} cannot be read: ${messageOf(error)}`);
   }

@@ -24,7 +24,8 @@ export type Provide = (provider: Provider) => Promise<Readonly<Record<string, st
 
 interface Project extends Pick<WrittenOptions, "places" | "lookup" | "readText"> {
   readonly name: string;
-  readonly variables: Provider["variables"];
+  /** Called only for a provider, because a large `.env` takes long to list. */
+  readonly variables: () => Provider["variables"];
   /** The services that the person has named. */
   readonly keys: readonly string[];
   readonly profiles: readonly string[];
@@ -108,7 +109,7 @@ function providerOf({ name, variables }: Project, key: string, service: Values):
     project: name,
     key,
     program,
-    variables,
+    variables: variables(),
     options: Object.entries(mappingOf(options))
       .flatMap(([option, values]) =>
         [values].flat().map((value) => [option, String(value)] as const)

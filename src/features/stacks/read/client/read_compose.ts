@@ -3,6 +3,7 @@
  * Swarm's), and parses and merges them. This is the client's one full parse of a project.
  */
 import { mappingOf } from "@/src/core/stack/load/written_merge.ts";
+import type { FileUse } from "@/src/base/file_limits.ts";
 import { writtenModel } from "@/src/core/stack/load/written_model.ts";
 import type { Lookup } from "@/src/core/stack/variables/interpolate.ts";
 import { type ComposeText, type LoadedStack, loadStack } from "@/src/core/stack/load/load.ts";
@@ -56,7 +57,8 @@ export async function readCompose(
   const lookup = rules === "compose" ? withProjectName(found, stack) : found.lookup;
   const profiles = selectedProfiles(flags, lookup);
   const named = flags.project?.services ?? [];
-  const readText = async (path: string) => fileText(path, await context.env.readFile(path));
+  const readText = async (path: string, use: FileUse) =>
+    fileText(path, await context.env.readFile(path, use));
   const reading = { places: { folder, home }, lookup, readText, profiles };
   const declaredVolumes = async () => {
     const options = { ...reading, interpolate: true, resolvesPaths: false };
@@ -70,7 +72,7 @@ export async function readCompose(
     ...reading,
     name: project ?? "",
     keys: named,
-    variables: variables.ofFiles(),
+    variables: () => variables.ofFiles(),
     warn: (line) => context.warn(line),
   }, flags.provide);
   const texts = providersText ? [...written, providersText] : written;

@@ -29,7 +29,7 @@ export async function readData(
     return new TextEncoder().encode(value).toBase64();
   }
   try {
-    return (await env.readFile(entry.file ?? "")).toBase64();
+    return (await env.readFile(entry.file ?? "", "secret")).toBase64();
   } catch (error) {
     throw new FleetError("invalid", `${kind} ${name}: ${entry.file}: ${messageOf(error)}`);
   }

@@ -33,7 +33,7 @@ export async function readNames(
     lookup,
     interpolate: true,
     resolvesPaths: false,
-    readText: async (path) => fileText(path, await context.env.readFile(path)),
+    readText: async (path, use) => fileText(path, await context.env.readFile(path, use)),
   });
   const written = mapValues(mappingOf(model["services"]), mappingOf);
   // A service with `provider` is a program on this machine, and has no container.

@@ -88,16 +88,18 @@ export async function readStackInput(
 /**
  * Like `readStackInput`, but parses the project only once. The request then has a `Meaning`, which
  * the manager must check: see `deploy/meaning_check.client.ts`.
+ * @param earlier the result of `readCompose` for these flags, if the caller has it already
  * @throws FleetError invalid
  */
 export async function readUncheckedInput(
   context: FileContext,
   name: string | undefined,
   flags: InputFlags,
+  earlier?: ReadStack,
 ): Promise<StackInput> {
   if (name !== undefined) checkStackName(name);
   const providers = rememberProviders(flags);
-  const asHere = await readCompose(context, providers.firstFlags, { stack: name });
+  const asHere = earlier ?? await readCompose(context, providers.firstFlags, { stack: name });
   const stack = stackName(name, asHere);
   // A checkout is read again, because `~` and `$PWD` must mean the paths that the app has.
   const mark = await readCheckoutMark(context.env, asHere.folder, stack);

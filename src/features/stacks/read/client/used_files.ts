@@ -3,6 +3,7 @@
  * can read it again. Deployers can read what the cluster keeps, so it gets only the "shown" values,
  * which the deployed specs reveal anyway.
  */
+import { substringsOf } from "@/src/base/substrings.ts";
 import { emptyLoginFault } from "@/src/core/stack/check/empty_login.ts";
 import { parseDotEnv } from "@/src/core/stack/variables/env_file.ts";
 import { type Lookup, substitute } from "@/src/core/stack/variables/interpolate.ts";
@@ -32,8 +33,8 @@ export class Usage {
     return {
       ...options,
       lookup,
-      readText: async (path) => {
-        this.#files.set(path, await options.readText(path));
+      readText: async (path, use) => {
+        this.#files.set(path, await options.readText(path, use));
         return this.#files.get(path)!;
       },
       onText: (_source, path, template) => this.#noteTemplate(path, template, options.lookup),
@@ -66,10 +67,14 @@ export class Usage {
     file: StackFile,
     inactive: readonly string[],
   ): { variables: Map<string, string>; files: Map<string, string> } {
-    const isShown = this.#shownRule(file, inactive);
+    const ofFiles = new Map(
+      Array.from(this.#files, ([path, text]) => [path, this.#variablesIn(path, text)]),
+    );
+    const candidates = [...this.#variables, ...[...ofFiles.values()].flat()];
+    const isShown = this.#shownRule(file, inactive, candidates);
     const files = new Map<string, string>();
     for (const [path, text] of this.#files) {
-      files.set(path, this.#withShownLines(path, text, isShown));
+      files.set(path, withShownLines(text, ofFiles.get(path)!, isShown));
     }
     return { variables: new Map([...this.#variables].filter(isShown)), files };
   }
@@ -79,34 +84,32 @@ export class Usage {
     return { variables: new Map(this.#variables), files: new Map(this.#files) };
   }
 
-  /** A variable is shown if an active part of the file uses it, or a service has its value. */
+  /**
+   * A variable is shown if an active part of the file uses it, or a service has its value. The rule
+   * holds only for `candidates`.
+   */
   #shownRule(
     { services }: StackFile,
     inactive: readonly string[],
+    candidates: readonly Variable[],
   ): (variable: Variable) => boolean {
-    const usedNames = this.#uses
-      .filter(({ service }) => !inactive.includes(service!))
-      .map(({ name }) => name);
+    const usedNames = new Set(
+      this.#uses.filter(({ service }) => !inactive.includes(service!)).map(({ name }) => name),
+    );
     const environmentsAndLabels = Object.values(services)
       .flatMap((service) => [service.environment ?? {}, service.labels ?? {}]);
-    // One text with all values, so that a value also counts if it is a part of a longer one.
-    const valuesAsJson = JSON.stringify(environmentsAndLabels.map(Object.values));
+    const values = new Set(environmentsAndLabels.flatMap(Object.values));
+    // A value also counts if it is a part of a longer one.
+    const parts = substringsOf(
+      JSON.stringify([...values]),
+      candidates.filter(([, value]) => !values.has(value)).map(([, value]) => escaped(value)),
+    );
     return ([name, value]) => {
-      if (usedNames.includes(name)) return true;
+      if (usedNames.has(name)) return true;
       // Every text contains the empty value, so the variable's name decides then.
-      if (value === "") return environmentsAndLabels.some((values) => name in values);
-      const escapedValue = JSON.stringify(value).slice(1, -1);
-      return valuesAsJson.includes(escapedValue);
+      if (value === "") return environmentsAndLabels.some((entries) => name in entries);
+      return values.has(value) || parts.has(escaped(value));
     };
-  }
-
-  /** If a file has variables that are not shown, only the lines that set the shown ones remain. */
-  #withShownLines(path: string, text: string, isShown: (variable: Variable) => boolean): string {
-    const variables = this.#variablesIn(path, text);
-    const shownNames = variables.filter(isShown).map(([name]) => name);
-    if (shownNames.length === variables.length) return text;
-    const lines = text.split(/(?<=\n)/);
-    return lines.filter((line) => shownNames.includes(variableOfLine(line))).join("");
   }
 
   /** The variables that the text sets. The list is empty if it is no env file. */
@@ -119,6 +122,21 @@ export class Usage {
       return [];
     }
   }
+}
+
+/** A value as it stands in JSON. */
+const escaped = (value: string): string => JSON.stringify(value).slice(1, -1);
+
+/** If a file has variables that are not shown, only the lines that set the shown ones remain. */
+function withShownLines(
+  text: string,
+  variables: readonly Variable[],
+  isShown: (variable: Variable) => boolean,
+): string {
+  const shownNames = new Set(variables.filter(isShown).map(([name]) => name));
+  if (shownNames.size === variables.length) return text;
+  const lines = text.split(/(?<=\n)/);
+  return lines.filter((line) => shownNames.has(variableOfLine(line))).join("");
 }
 
 /** The name that a line of a file of variables sets. */

@@ -61,7 +61,7 @@ export class Variables {
   async readNamed(name: string): Promise<void> {
     let bytes: Uint8Array;
     try {
-      bytes = await this.#context.env.readFile(name);
+      bytes = await this.#context.env.readFile(name, "variables");
     } catch (error) {
       throw new FleetError("invalid", `--env-file ${name} cannot be read: ${messageOf(error)}`);
     }
@@ -75,7 +75,7 @@ export class Variables {
     this.#triedPaths.add(name);
     let bytes: Uint8Array;
     try {
-      bytes = await this.#context.env.readFile(name);
+      bytes = await this.#context.env.readFile(name, "variables");
     } catch (error) {
       throwRefusal(error);
       const sentence = `${name} cannot be read: ${messageOf(error)}`;
