@@ -1,4 +1,4 @@
-import { messageOf } from "@/src/base/errors.ts";
+import { withCause } from "@/src/base/errors.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { addKeptFlags, deployKept, keptFile } from "./kept_file.ts";
 import { managersStack } from "./stack_details.ts";
@@ -44,6 +44,6 @@ async function keepText({ env, warn }: VerbContext, stack: string, text: string)
       `Your text is in ${path}: correct it, and use VISUAL="cp ${name}" fleet stack edit ${stack}`,
     );
   } catch (error) {
-    warn(`Your text could not be saved as ${path}: ${messageOf(error)}`);
+    warn(withCause(`Your text could not be saved as ${path}`, error));
   }
 }

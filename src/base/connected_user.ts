@@ -1,4 +1,4 @@
-import { FleetError, messageOf } from "./errors.ts";
+import { FleetError, withCause } from "./errors.ts";
 
 interface Address {
   readonly hostname: string;
@@ -19,7 +19,7 @@ export function connectedUser(client: Address, server: Address): number | undefi
   } catch (error) {
     throw new FleetError(
       "internal",
-      `the kernel does not name the user of the connection: ${messageOf(error)}`,
+      withCause("the kernel does not name the user of the connection", error),
     );
   }
   return userIn(table, client, server);

@@ -31,18 +31,42 @@ Deno.test("no fault advises the doctor, which prints the faults", () => {
   assert.deepEqual(ways.filter((way) => advises(way, "fleet doctor")), []);
 });
 
-/** Words and a colon before a caught error. A bare name, as in `${node}: …`, is no failure. */
-const CHAIN = /[a-z]: \$\{(messageOf\(|errorLine\(|(error|cause)\.message)/;
-/** The prefixes of all errors, and a file's failure, whose cause is the system's one reason. */
-const SINGLE = /(`error|from daemon|cannot be (read|created)): \$\{/;
+/** The files whose texts the doctor prints as problems. */
+const OF_PROBLEMS = [
+  "src/features/checkups",
+  "src/features/schedules/core",
+  "src/roles/agent",
+];
 
-Deno.test("the command line and deployments add a cause only through withCause", async () => {
-  const folders = ["build", "deploy", "read"].map((name) => `src/features/stacks/${name}`);
-  const files = await sourceFiles(["cli", "src/client", ...folders]);
-  const chains = files.filter((file) => !file.endsWith("_test.ts")).flatMap((file) =>
-    sourceText(file).split("\n")
-      .filter((line) => CHAIN.test(line) && !SINGLE.test(line))
-      .map((line) => `${file}: ${line.trim()}`)
-  );
+Deno.test("no problem advises the doctor, which prints the problems", async () => {
+  const advice = (await sourceLines(OF_PROBLEMS)).filter((line) => /(?<!`)fleet doctor/.test(line));
+  assert.deepEqual(advice, []);
+});
+
+const CAUGHT = /: \$\{(messageOf\(|errorLine\(|(error|cause)\.message)/;
+/** Words before a caught error. A bare name, as in `network ${name}: …`, is no failure. */
+const CHAIN = new RegExp(`([a-z]|\\w \\w+ \\$\\{[^}]*\\})${CAUGHT.source}`);
+/** The prefix of all errors, and a file's failure, whose cause is the system's one reason. */
+const SINGLE = /(`error|cannot be (read|created)|cannot (read|create) \S+): \$\{/;
+/** Docker's own texts, which its clients and their users' scripts match. */
+const DOCKERS = /from daemon: |Error grabbing logs: |toomanyrequests: |Failed to remove /;
+/** These folders still join errors with colons. */
+const UNCHECKED = /^src\/features\/(backups|volumes|updates|stacks\/(verdict|status))\//;
+
+Deno.test("a message adds a cause only through withCause", async () => {
+  const chains = (await sourceLines(["cli", "src"]))
+    .filter((line) => CHAIN.test(line))
+    .filter((line) => ![SINGLE, DOCKERS, UNCHECKED].some((exempt) => exempt.test(line)));
   assert.deepEqual(chains, []);
 });
+
+/** A call of a logger, up to the end of the line with its text. */
+const LOG = /\.log\(\s*[^,\n]+,\s*.*/g;
+
+/** The lines of the source without tests and logs, each as `FILE: LINE`. */
+async function sourceLines(folders: readonly string[]): Promise<string[]> {
+  const files = (await sourceFiles(folders)).filter((file) => !file.endsWith("_test.ts"));
+  return files.flatMap((file) =>
+    sourceText(file).replace(LOG, "").split("\n").map((line) => `${file}: ${line.trim()}`)
+  );
+}

@@ -1,8 +1,8 @@
 import { createPrivateKey, X509Certificate } from "node:crypto";
-import { readSettingSync } from "../host/limited_file.ts";
 import type * as tls from "node:tls";
+import { readSettingSync } from "../host/limited_file.ts";
 import { close } from "../../base/duplex.ts";
-import { FleetError, messageOf } from "../../base/errors.ts";
+import { FleetError, messageOf, withCause } from "../../base/errors.ts";
 import type { Clock } from "../../base/clock.ts";
 import type { Logger } from "../../base/log.ts";
 import { parseAddress } from "../rpc/address.ts";
@@ -143,7 +143,7 @@ export function serveTls(
       );
     }
   })().catch((error: unknown) => {
-    options.logger.faults?.note("agent-part-ended", `the TCP listener: ${messageOf(error)}`);
+    options.logger.faults?.note("agent-part-ended", withCause("the TCP listener", error));
     options.logger.log("error", "the API's TCP listener ended", { error: messageOf(error) });
   });
   const bound = listener.addr.port;

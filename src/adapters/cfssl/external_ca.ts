@@ -1,5 +1,5 @@
 import { fetchOutside, type OutsideRequest } from "../outgoing/fetch_outside.ts";
-import { FleetError, messageOf } from "../../base/errors.ts";
+import { FleetError, messageOf, withCause } from "../../base/errors.ts";
 import { maybeJson } from "../../base/parse_json.ts";
 import { readText } from "../../base/read_text.ts";
 import type { ExternalSignRequest } from "../../core/pki/certificates.ts";
@@ -69,7 +69,7 @@ export async function probe(
   } catch (error) {
     throw new FleetError(
       "unavailable",
-      `the external CA at ${ca.URL} cannot be reached: ${messageOf(error)}`,
+      withCause(`the external CA at ${ca.URL} cannot be reached`, error),
     );
   }
 }

@@ -1,6 +1,6 @@
 import { Buffer } from "node:buffer";
 import { createPublicKey, type KeyObject, sign, verify } from "node:crypto";
-import { FleetError, messageOf } from "../../base/errors.ts";
+import { FleetError, withCause } from "../../base/errors.ts";
 import {
   type Asn1,
   bits,
@@ -107,6 +107,6 @@ export function parseCsr(csrPem: string): Uint8Array {
     if (toBinary(whole) !== toBinary(der)) throw new Error("its structure is wrong");
     return spki;
   } catch (error) {
-    throw new FleetError("invalid", `invalid certificate request: ${messageOf(error)}`);
+    throw new FleetError("invalid", withCause("invalid certificate request", error));
   }
 }

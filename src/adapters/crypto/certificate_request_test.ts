@@ -9,7 +9,7 @@ import { needing } from "@/tests/support/needs.ts";
 
 const withOpenssl = needing("openssl");
 
-const REFUSED = { kind: "invalid", message: /^invalid certificate request: / } as const;
+const REFUSED = { kind: "invalid", message: /^invalid certificate request[:;] / } as const;
 const wrap = (der: Uint8Array) => pem("CERTIFICATE REQUEST", der);
 const der = (csrPem: string) =>
   Uint8Array.from(Buffer.from(csrPem.split(/-----.*-----/)[1]!, "base64"));

@@ -1,5 +1,5 @@
 import { abortable, keepAbortable } from "../../base/abortable.ts";
-import { FleetError, messageOf } from "../../base/errors.ts";
+import { FleetError, messageOf, withCause } from "../../base/errors.ts";
 import { LineSplitter } from "../../base/lines.ts";
 import { unixHttpClient } from "../../base/outgoing.ts";
 import { isPlainPath } from "../../base/plain_path.ts";
@@ -215,7 +215,7 @@ export class Engine implements EngineApi {
     } catch (error) {
       throw new FleetError(
         "unavailable",
-        `no Docker Engine answers on ${this.socket}: ${messageOf(error)}`,
+        withCause(`no Docker Engine answers on ${this.socket}`, error),
       );
     }
   }

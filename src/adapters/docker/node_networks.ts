@@ -9,7 +9,7 @@ import { isExternal, LAN_DRIVERS } from "../../model/networks/node_networks.ts";
 import type { Task } from "../../model/tasks/task.ts";
 import { type EngineApi, engineCall, EngineError, engineGet, filtersQuery } from "./engine.ts";
 import type { OverlaySupport } from "../../model/nodes/node.ts";
-import { messageOf } from "../../base/errors.ts";
+import { withCause } from "../../base/errors.ts";
 
 /** The engine's macvlan and ipvlan networks, which exist while a task's container is on them. */
 export class NodeNetworks {
@@ -56,7 +56,7 @@ export class NodeNetworks {
       IPAM: { Driver: "default", Config },
     };
     await engineCall(this.#engine, "POST", "/networks/create", { body }).catch((error: unknown) => {
-      throw new Error(`${missing}; its former subnet is refused: ${messageOf(error)}`);
+      throw new Error(withCause(`${missing}; its former subnet is refused`, error));
     });
   }
 

@@ -1,4 +1,4 @@
-import { FleetError, messageOf } from "../../base/errors.ts";
+import { FleetError, withCause } from "../../base/errors.ts";
 import { macOf } from "../../model/networks/network.ts";
 import { listContainers } from "../docker/container_lists.ts";
 import { type EngineApi, engineGet } from "../docker/engine.ts";
@@ -111,12 +111,10 @@ export class HardwareAddressHost {
         } catch (error) {
           signal.throwIfAborted();
           const container = Names?.[0]?.slice(1) ?? Id;
-          problems.set(
-            name,
-            `other nodes cannot reach container ${container}: its MAC address is not ${
-              macOf(IPAddress)
-            } and cannot be changed: ${messageOf(error)}`,
-          );
+          const mac = macOf(IPAddress);
+          const failure =
+            `other nodes cannot reach container ${container}, because its MAC address is not ${mac} and cannot be changed`;
+          problems.set(name, withCause(failure, error));
         }
       }
     }

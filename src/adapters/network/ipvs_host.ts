@@ -1,4 +1,4 @@
-import { FleetError, messageOf } from "../../base/errors.ts";
+import { FleetError, messageOf, withCause } from "../../base/errors.ts";
 import { MissingProgram } from "../../base/installed.ts";
 import type { Logger } from "../../base/log.ts";
 import type { MeshKind } from "../../core/network/balancing/balancer.ts";
@@ -163,7 +163,7 @@ async function prepare(folder: string): Promise<void> {
     } catch (error) {
       // Older kernels lack some of these settings; only conntrack is indispensable.
       if (name === "conntrack") {
-        throw new FleetError("unavailable", `IPVS without ${path}: ${messageOf(error)}`);
+        throw new FleetError("unavailable", withCause(`IPVS without ${path}`, error));
       }
     }
   }

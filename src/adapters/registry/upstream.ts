@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { abortable } from "../../base/abortable.ts";
 import type { Clock } from "../../base/clock.ts";
-import { FleetError, messageOf } from "../../base/errors.ts";
+import { FleetError, withCause } from "../../base/errors.ts";
 import { isDigest } from "../../model/images/cluster_image.ts";
 import {
   type FetchedManifest,
@@ -252,7 +252,7 @@ export class Upstream {
         failure = error;
       }
     }
-    throw new FleetError("unavailable", `${registry} cannot be reached: ${messageOf(failure)}`);
+    throw new FleetError("unavailable", withCause(`${registry} cannot be reached`, failure));
   }
 }
 

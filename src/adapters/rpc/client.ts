@@ -1,7 +1,7 @@
 /** The RPC client: connects, verifies the server, makes calls and opens streams. */
 import * as tls from "node:tls";
 import type { Clock } from "../../base/clock.ts";
-import { FleetError, kindOf, messageOf } from "../../base/errors.ts";
+import { FleetError, kindOf, messageOf, withCause } from "../../base/errors.ts";
 import type {
   CallOptions,
   CredentialsSource,
@@ -191,10 +191,11 @@ const REASONS: Readonly<Record<string, string>> = {
 function dialError(address: string, error: Error & { code?: string }): FleetError {
   const code = error.code ?? "";
   if (/^(CERT_|ERR_TLS_|UNABLE_TO_|SELF_SIGNED|DEPTH_ZERO)/.test(code)) {
+    const failure = withCause(`manager ${address} cannot be trusted`, error);
     return new FleetError(
       "unauthorized",
       // Deno gives a certificate that is not valid yet the code of an unknown issuer.
-      `manager ${address} cannot be trusted: ${error.message}; its clock or this machine's is wrong (compare date -u), or it has another root CA`,
+      `${failure}; its clock or this machine's is wrong (compare date -u), or it has another root CA`,
       { cause: error, facts: { suspect: "clock" } },
     );
   }

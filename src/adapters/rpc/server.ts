@@ -3,7 +3,7 @@ import { createPrivateKey, X509Certificate } from "node:crypto";
 import type { AddressInfo, Socket } from "node:net";
 import * as tls from "node:tls";
 import type { Clock } from "../../base/clock.ts";
-import { FleetError, messageOf } from "../../base/errors.ts";
+import { FleetError, withCause } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 import type {
   CredentialsSource,
@@ -126,7 +126,7 @@ class RpcServer implements RpcListener {
         this.#unsubscribe();
         const kind = error.code === "EADDRINUSE" ? "conflict" : "unavailable";
         reject(
-          new FleetError(kind, `cannot listen on ${this.#address}: ${error.message}`, {
+          new FleetError(kind, withCause(`cannot listen on ${this.#address}`, error), {
             cause: error,
           }),
         );
@@ -172,7 +172,7 @@ class RpcServer implements RpcListener {
       this.#options.logger.faults?.end("certificate-unused");
     } catch (error) {
       this.#options.logger.faults?.note("certificate-unused", error);
-      const sentence = `new certificate cannot be used, the old one stays: ${messageOf(error)}`;
+      const sentence = withCause("new certificate cannot be used, the old one stays", error);
       this.#options.logger.log("error", sentence);
     }
   }

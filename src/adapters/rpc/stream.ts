@@ -2,7 +2,7 @@
  * One stream of a connection: ordered messages in both directions, with a flow-control window for
  * each direction.
  */
-import { type ErrorKind, FleetError, messageOf } from "../../base/errors.ts";
+import { type ErrorKind, FleetError, withCause } from "../../base/errors.ts";
 import { parseJson } from "../../base/parse_json.ts";
 import type { Peer, RpcStream } from "../../model/calls/rpc.ts";
 import { FRAGMENT_BYTES, FrameKind } from "./frame.ts";
@@ -129,7 +129,7 @@ export class MuxStream implements RpcStream {
     try {
       text = JSON.stringify(message);
     } catch (error) {
-      return Promise.reject(new FleetError("invalid", `cannot send: ${messageOf(error)}`));
+      return Promise.reject(new FleetError("invalid", withCause("cannot send", error)));
     }
     return this.#enqueue("json", encoder.encode(text ?? "null"));
   }

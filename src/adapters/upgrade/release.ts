@@ -2,7 +2,7 @@ import { Buffer } from "node:buffer";
 import { readLimitedFile } from "../host/limited_file.ts";
 import { createVerify } from "node:crypto";
 import { basename } from "node:path";
-import { FleetError, messageOf } from "../../base/errors.ts";
+import { FleetError, withCause } from "../../base/errors.ts";
 import { fetchFile } from "./fetch_file.ts";
 
 /** What to install: `source` is a release server's folder or URL, or a single executable. */
@@ -194,6 +194,6 @@ async function read(path: string): Promise<Uint8Array | undefined> {
     return isUrl(path) ? await fetchFile(path) : await readLimitedFile(path, "release");
   } catch (error) {
     if (error instanceof Deno.errors.NotFound) return undefined;
-    throw new FleetError("unavailable", `cannot fetch ${path}: ${messageOf(error)}`);
+    throw new FleetError("unavailable", withCause(`cannot fetch ${path}`, error));
   }
 }

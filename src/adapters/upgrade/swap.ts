@@ -1,5 +1,5 @@
 import { dirname } from "node:path";
-import { FleetError, messageOf } from "../../base/errors.ts";
+import { FleetError, withCause } from "../../base/errors.ts";
 import { quoted } from "../../base/shell_words.ts";
 
 /** Number of failed starts of a new executable before the old one is restored. */
@@ -79,7 +79,7 @@ export async function outputOf(path: string, argument: string): Promise<string> 
     new Deno.Command(path, { args: [argument], stdin: "null" }).output()
   )
     .catch((error: unknown) => {
-      throw new FleetError("invalid", `the new executable does not run here: ${messageOf(error)}`);
+      throw new FleetError("invalid", withCause("the new executable does not run here", error));
     });
   return output.success ? new TextDecoder().decode(output.stdout) : "";
 }

@@ -52,7 +52,7 @@ Deno.test("a file that is not a program for this machine is refused in one sente
     // The file is not executable, so the system refuses to start it.
     await assert.rejects(versionOf(file), {
       kind: "invalid",
-      message: /^the new executable does not run here: /,
+      message: /^the new executable does not run here; /,
     });
   } finally {
     await Deno.remove(file);

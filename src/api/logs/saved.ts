@@ -1,7 +1,7 @@
 /** Reads what the nodes have saved of the logs of removed containers. */
 import { compareText } from "../../base/compare_text.ts";
 import { concatBytes } from "../../base/concat_bytes.ts";
-import { messageOf } from "../../base/errors.ts";
+import { withCause } from "../../base/errors.ts";
 import { callNode } from "../../model/calls/call_node.ts";
 import { KERNEL_CALLS } from "../../model/calls/kernel_calls.ts";
 import { MAX_SAVED_BYTES } from "../../model/containers/saved_log.ts";
@@ -59,7 +59,7 @@ export async function* savedLines(
           const own = await linesIn(backend, log, signal);
           lines = lines.concat(own.filter(isWanted));
         } catch (error) {
-          failures.set(log.NodeID, `a saved log of ${log.Service}: ${messageOf(error)}`);
+          failures.set(log.NodeID, withCause(`a saved log of ${log.Service}`, error));
         }
       }),
     );

@@ -1,4 +1,4 @@
-import { FleetError } from "../../base/errors.ts";
+import { FleetError, withCause } from "../../base/errors.ts";
 import { rememberAddresses } from "./former_addresses.ts";
 import { checkPaths } from "./service_paths.ts";
 import { parseConstraints } from "../../model/services/constraint.ts";
@@ -334,7 +334,7 @@ function checkSchedule(spec: ServiceSpec, nowMs: number): string[] {
     throw new FleetError("invalid", `schedule "${schedule.text}": no such time will ever come`);
   } catch (error) {
     if (!isCronjob(spec) || !(error instanceof FleetError)) throw error;
-    return [`the schedule is ignored: ${error.message}`];
+    return [withCause("the schedule is ignored", error)];
   }
 }
 

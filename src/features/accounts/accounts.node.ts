@@ -1,5 +1,5 @@
 import type { Clock } from "@/src/base/clock.ts";
-import { FleetError, messageOf } from "@/src/base/errors.ts";
+import { FleetError, withCause } from "@/src/base/errors.ts";
 import { findPerson, hasHadAccounts } from "./core/find_person.ts";
 import { rolesOf } from "@/src/core/pki/route_roles.ts";
 import { decodeFromNode } from "@/src/model/calls/from_agent.ts";
@@ -93,7 +93,7 @@ export class Accounts {
       return (await this.#ask(running, proof)).found ?? undefined;
     } catch (error) {
       if (this.#hadNone(running)) return undefined;
-      throw new FleetError("unavailable", `no manager answers: ${messageOf(error)}`);
+      throw new FleetError("unavailable", withCause("no manager answers", error));
     }
   }
 

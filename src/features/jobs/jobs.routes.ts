@@ -2,7 +2,7 @@ import { refusal } from "@/src/core/access/changes.ts";
 import type { RouteParts } from "@/src/api/routes/parts.ts";
 import { read } from "@/src/api/routes/read.ts";
 import { type Route, route } from "@/src/api/routes/route.ts";
-import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
+import { FleetError, kindOf, withCause } from "@/src/base/errors.ts";
 import { type RunningJob, runningJobs } from "@/src/core/control/jobs.ts";
 import { checkStackName } from "@/src/core/stack/naming.ts";
 import { jobTitle } from "@/src/model/job.ts";
@@ -19,7 +19,7 @@ async function cancel(
   const refused = (error: unknown): CancelOutcome => ({
     ID,
     Outcome: "refused",
-    Sentence: `The ${title} continues: ${messageOf(error)}`,
+    Sentence: withCause(`The ${title} continues`, error),
   });
   if (person && person.role !== "administrator" && needsAdministrator(job)) {
     return refused(refusal(person, "cancel it: ask an administrator"));

@@ -1,5 +1,5 @@
 import { sleep } from "@/src/base/clock.ts";
-import { messageOf } from "@/src/base/errors.ts";
+import { withCause } from "@/src/base/errors.ts";
 import { type HttpAnswer, textOf } from "@/src/base/http/answer.ts";
 import { parseJson } from "@/src/base/parse_json.ts";
 import { runPool } from "@/src/base/worker_pool.ts";
@@ -177,7 +177,7 @@ export class LoadScaler {
     let problem: string | undefined;
     for (const answer of answers) {
       if (answer.status === "rejected") {
-        problem = `its tasks give no figures: ${messageOf(answer.reason)}`;
+        problem = withCause("its tasks give no figures", answer.reason);
         continue;
       }
       const { ID, ...now } = answer.value;

@@ -113,7 +113,7 @@ Deno.test("a router with a restriction that fleet does not understand is not ser
   ) {
     const { domains, remarks } = of(labels);
     assert.deepEqual([domains, remarks.length], [[], 1], JSON.stringify(labels));
-    assert.match(remarks[0]!, /^Traefik's router a is not served: /);
+    assert.match(remarks[0]!, /^Traefik's router a is not served[:;] /);
   }
   for (const no of ["false", "0", "F"]) {
     assert.deepEqual(of({ "traefik.enable": no }), { domains: [], remarks: [] });

@@ -3,7 +3,7 @@
  * file that was written for Traefik. A remark is a sentence that tells the user what was not
  * translated.
  */
-import { messageOf } from "../../base/errors.ts";
+import { withCause } from "../../base/errors.ts";
 import {
   checkServiceDomains,
   DEFAULT_PORT,
@@ -93,7 +93,7 @@ function servedDomains(labels: Labels, routers: readonly Router[], remarks: Set<
   try {
     checkServiceDomains(domains);
   } catch (error) {
-    remarks.add(`its names are not served: ${messageOf(error)}`);
+    remarks.add(withCause("its names are not served", error));
     return [];
   }
   if (hasPartlyProtectedHost(domains)) {
@@ -120,7 +120,7 @@ function readRouters(
       }
       understood.push(router.name);
     } catch (error) {
-      remarks.add(`Traefik's router ${router.name} is not served: ${messageOf(error)}`);
+      remarks.add(withCause(`Traefik's router ${router.name} is not served`, error));
     }
   }
   return { domains: [...byName.values()], understood };

@@ -1,5 +1,5 @@
 import { type Clock, Sleeper, untilBeat } from "../../base/clock.ts";
-import { FleetError, messageOf } from "../../base/errors.ts";
+import { FleetError, withCause } from "../../base/errors.ts";
 
 const PING_EVERY_MS = 5_000;
 /** Timeout of a ping; after it, the engine is considered unreachable. */
@@ -39,7 +39,7 @@ export class EngineWatch {
       } catch (error) {
         signal.throwIfAborted();
         if (this.#clock.monotonic() - seenAt < MAX_ABSENCE_MS) continue;
-        const sentence = `session ended: ${messageOf(error)}`;
+        const sentence = withCause("session ended", error);
         return {
           isFrozen: this.#limit?.signal.aborted === true,
           error: new FleetError("unavailable", sentence, { cause: error }),

@@ -277,7 +277,7 @@ export class NetworkSync {
     const [shared] = this.sharedWith(nodeId);
     if (shared) {
       scopes.set(
-        `network traffic to the node at ${shared.peer.addr} gets no answer: fleet doctor finds the cause`,
+        `network traffic to the node at ${shared.peer.addr} gets no answer: check the firewalls between the two nodes`,
         { Kind: "none" },
       );
     }

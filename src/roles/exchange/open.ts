@@ -1,6 +1,6 @@
 import type { Clock } from "../../base/clock.ts";
 import type { Duplex } from "../../base/duplex.ts";
-import { FleetError, messageOf } from "../../base/errors.ts";
+import { FleetError, withCause } from "../../base/errors.ts";
 import { isTemporaryOrCanceled, retry } from "../../base/retry.ts";
 import type { ExchangeMessage, ExchangeRequest } from "../../model/calls/exchange.ts";
 import type { BulkStream } from "../bulk_streams.ts";
@@ -108,7 +108,7 @@ function resumable(
       limit: { ms: RESUME_MS },
       pauseMs: RETRY_MS,
     }).catch((error: unknown) => {
-      const reason = `${broken.message}; the transfer cannot continue: ${messageOf(error)}`;
+      const reason = withCause(`${broken.message}; the transfer cannot continue`, error);
       link.fail(new FleetError("unavailable", reason));
     });
   attach(started);

@@ -74,7 +74,7 @@ Deno.test("cancelling a stack ends the jobs of its volumes, but not for a deploy
   await assert.rejects(cancel(world, { ...DORA, role: "maintainer" }), /may not send/);
   assert.match(
     await cancel(world, DORA),
-    /^The backup of shop_db continues: .*administrator\nThe move .* continues/,
+    /^The backup of shop_db continues; .*administrator\nThe move .* continues/,
   );
   assert.equal(await cancel(world, undefined, { IDs: ["an earlier job"] }), "");
   assert.match(
@@ -97,7 +97,7 @@ Deno.test("an update and its deployment are one job, whose way back must finish"
   world.hangsAt = "replace";
   assert.match(await cancel(world), /^Cancelled the update of shop: the stack goes back.*$/);
   await world.pass(240);
-  assert.match(await cancel(world), /^The update of shop continues: .* let that finish$/);
+  assert.match(await cancel(world), /^The update of shop continues; .* let that finish$/);
   assert.match(stalls(world), /update of shop .* on h1 .*"Going back.*cannot be cancelled/);
 });
 

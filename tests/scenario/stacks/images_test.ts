@@ -342,5 +342,5 @@ Deno.test("fleet up says if the engine cannot hold on to an image that only it h
   world.images.failure = () => "dial tcp";
   world.images.tagRefusal = "no space left on device";
   world.images.build(TAG);
-  assert.match(await world.fleet("up"), /app:1 can be lost when its tag moves: .*no space left/);
+  assert.match(await world.fleet("up"), /app:1 can be lost when its tag moves; .*no space left/);
 });

@@ -2,7 +2,7 @@
  * One round of probes: asks each node for its report, and tests the paths between the nodes. A
  * manager runs it, or the command line where no manager can.
  */
-import { messageOf } from "@/src/base/errors.ts";
+import { withCause } from "@/src/base/errors.ts";
 import { runPool } from "@/src/base/worker_pool.ts";
 import { MACHINE_CALLS } from "@/src/model/calls/kernel_calls.ts";
 import type { Health } from "@/src/model/nodes/node_health.ts";
@@ -66,7 +66,7 @@ export async function checkNode(
     const wayOut =
       `check that its agent runs this version, or run systemctl restart fleet on ${name}`;
     return {
-      checks: [trouble("node-unchecked", name, `does not answer: ${messageOf(error)}`, wayOut)],
+      checks: [trouble("node-unchecked", name, withCause("does not answer", error), wayOut)],
     };
   }
 }

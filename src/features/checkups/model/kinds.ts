@@ -55,5 +55,5 @@ export const uncheckedFirewall = ({ Node, Reason }: { Node: string; Reason: stri
     "node-unchecked",
     Node,
     `the firewall rules are not checked: ${Reason}`,
-    "run fleet doctor again",
+    `if this lasts, read the agent's log on ${Node}`,
   );

@@ -1,6 +1,6 @@
 /** Sends test traffic between the nodes. */
 import { formatHostPort } from "@/src/base/addresses.ts";
-import { messageOf } from "@/src/base/errors.ts";
+import { withCause } from "@/src/base/errors.ts";
 import { MACHINE_CALLS } from "@/src/model/calls/kernel_calls.ts";
 import type { Health } from "@/src/model/nodes/node_health.ts";
 import { compareText } from "@/src/base/compare_text.ts";
@@ -185,8 +185,8 @@ async function eachPair(
       notice(
         "node-unchecked",
         a.name,
-        `did not run the test: ${messageOf(error)}`,
-        "run fleet doctor again",
+        withCause("did not run the test", error),
+        `if this lasts, read the agent's log on ${a.name}`,
       )
     );
   return await runPool(pairs, { limit: AT_ONCE }, tryPair);

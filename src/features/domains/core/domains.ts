@@ -1,4 +1,4 @@
-import { FleetError } from "@/src/base/errors.ts";
+import { FleetError, withCause } from "@/src/base/errors.ts";
 import {
   DOMAIN_LABEL,
   freeDomains,
@@ -57,7 +57,7 @@ export function settleDomains(
     if (isOwn || !(error instanceof FleetError)) throw error;
     return {
       stored: {},
-      warnings: [...warnings, `its labels for Traefik are ignored: ${error.message}`],
+      warnings: [...warnings, withCause("its labels for Traefik are ignored", error)],
     };
   }
   ensureIngress(tx, newId);

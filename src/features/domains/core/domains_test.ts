@@ -148,7 +148,7 @@ Deno.test("a service that cannot have a domain is created, and its labels for Tr
   const { warnings } = cluster.perform("service.create", { spec: spec("a", TRAEFIK, onHost) });
   assert.match(
     warnings.join(),
-    /labels for Traefik are ignored: a service on network host or none/,
+    /labels for Traefik are ignored; a service on network host or none/,
   );
   const own = spec("b", { "fleet.domain": "b.lan" }, onHost);
   assert.throws(

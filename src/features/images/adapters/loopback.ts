@@ -1,7 +1,7 @@
 import { parseHostPort } from "@/src/base/addresses.ts";
 import type { Duplex } from "@/src/base/duplex.ts";
 import { connectedUser } from "@/src/base/connected_user.ts";
-import { FleetError, messageOf } from "@/src/base/errors.ts";
+import { FleetError, messageOf, withCause } from "@/src/base/errors.ts";
 import type { Logger } from "@/src/base/log.ts";
 import { serveStreaming, type StreamingServer } from "./streaming_server.ts";
 import { IMAGE_REGISTRY } from "@/src/model/images/cluster_image.ts";
@@ -43,7 +43,7 @@ export async function serveLoopback(
     } catch (error) {
       // Machines without IPv6 have no ::1.
       if (hostname !== ADDRESSES[0]) continue;
-      problem = `port ${port} of ${hostname} cannot be used for images: ${messageOf(error)}`;
+      problem = withCause(`port ${port} of ${hostname} cannot be used for images`, error);
       logger.log("warn", problem);
     }
   }

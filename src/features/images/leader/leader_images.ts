@@ -1,4 +1,4 @@
-import { factsOf, FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
+import { factsOf, FleetError, kindOf, messageOf, withCause } from "@/src/base/errors.ts";
 import type { Group } from "@/src/base/group.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import { type Copy, earlyPlaces, imagesOfNode, mayHave, offersPushed } from "../core/catalogue.ts";
@@ -345,7 +345,7 @@ export class LeaderImages {
       if (!own || !factsOf(error)?.isLogFull) throw error;
       // Name the leader as the node whose disk is full, because the user may be pushing the image
       // to a different node.
-      const message = `the disk of ${nodeName(own)} is full: ${messageOf(error)}`;
+      const message = withCause(`the disk of ${nodeName(own)} is full`, error);
       throw new FleetError(kindOf(error), message);
     });
     await this.#copies.settled(id, signal);

@@ -1,5 +1,5 @@
 import { fetchOutside, type OutsideRequest } from "@/src/adapters/outgoing/fetch_outside.ts";
-import { FleetError, messageOf } from "@/src/base/errors.ts";
+import { FleetError, withCause } from "@/src/base/errors.ts";
 import { webAddressOf } from "../core/addresses.ts";
 import { isOverSsh, type RepoSpec } from "../repo.model.ts";
 
@@ -51,7 +51,7 @@ export async function reportCommit(
     signal: AbortSignal.timeout(TIMEOUT_MS),
   };
   const response = await fetchOutside(target, init).catch((error: unknown) => {
-    throw new FleetError("unavailable", `${host} cannot be reached: ${messageOf(error)}`);
+    throw new FleetError("unavailable", withCause(`${host} cannot be reached`, error));
   });
   await response.body?.cancel();
   if (response.ok) return;

@@ -1,5 +1,5 @@
 /** The loop that checks one Git repository, and begins a round of deployments for each new commit. */
-import { kindOf, messageOf } from "@/src/base/errors.ts";
+import { kindOf, messageOf, withCause } from "@/src/base/errors.ts";
 import type { Repo, RepoHead, RepoStack } from "../repo.model.ts";
 import { accessTo } from "../core/access.ts";
 import { RepoRound } from "./round.ts";
@@ -197,7 +197,7 @@ export class Follower {
       this.isTouched = true;
       // The same files were deployed, so a refusal means that the cluster has changed.
       const isRefused = !passes(error) || kindOf(error) === "conflict";
-      return isRefused ? [`its files no longer fit the cluster: ${messageOf(error)}`] : undefined;
+      return isRefused ? [withCause("its files no longer fit the cluster", error)] : undefined;
     });
   }
 

@@ -1,4 +1,4 @@
-import { messageOf } from "@/src/base/errors.ts";
+import { messageOf, withCause } from "@/src/base/errors.ts";
 import { runPool } from "@/src/base/worker_pool.ts";
 import { timeText } from "@/src/model/meta.ts";
 import { accessTo } from "../core/access.ts";
@@ -74,7 +74,7 @@ export class RepoRound {
     this.over = this.#run(AbortSignal.any([leading, this.#enough.signal])).catch(async (error) => {
       this.hasToRepeat = true;
       this.isStored = false;
-      this.problem = `the result of its deployment was not stored: ${messageOf(error)}`;
+      this.problem = withCause("the result of its deployment was not stored", error);
       // If no write succeeds, `repoTroubles` notices the missing checks.
       await this.#record({}).catch(() =>
         logger.log("debug", "a deployment from Git was not stored", {

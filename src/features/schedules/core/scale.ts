@@ -154,7 +154,7 @@ function wantedReplicas(
 function whyUnknown({ resource }: Target, { uses, unrequested }: Load): string | undefined {
   if (resource === "requests") return unrequested;
   return resource === "memory" && uses.some(({ memory }) => memory === undefined)
-    ? "the memory of its tasks is unknown: fleet doctor names the cure"
+    ? "the memory of its tasks is unknown: turn on the memory cgroup of their nodes"
     : undefined;
 }
 

@@ -104,7 +104,7 @@ Deno.test("an impossible schedule is refused, but only causes a warning in label
   const { warnings } = cluster.perform("service.create", {
     spec: { Name: "app", TaskTemplate: TASK, Labels },
   });
-  assert.match(warnings.join(), /^the schedule is ignored: schedule "often": write five fields/);
+  assert.match(warnings.join(), /^the schedule is ignored; schedule "often": write five fields/);
 });
 
 Deno.test("a scheduled restart keeps the spec for a rollback, and does not wait for updates", async () => {

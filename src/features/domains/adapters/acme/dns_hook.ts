@@ -1,4 +1,4 @@
-import { FleetError, messageOf } from "@/src/base/errors.ts";
+import { FleetError, withCause } from "@/src/base/errors.ts";
 
 const MAX_OUTPUT_CHARS = 300;
 
@@ -20,7 +20,7 @@ export async function runHook(
     signal,
   });
   const { code, stdout, stderr } = await command.output().catch((error: unknown) => {
-    throw new FleetError("unavailable", `${program} cannot be started: ${messageOf(error)}`);
+    throw new FleetError("unavailable", withCause(`${program} cannot be started`, error));
   });
   if (code === 0) return;
   const words = new TextDecoder().decode(stderr.length > 0 ? stderr : stdout).trim();

@@ -1,7 +1,7 @@
 import { Buffer } from "node:buffer";
 import { createHash, createPrivateKey, type JsonWebKey, type KeyObject, sign } from "node:crypto";
 import { fetchOutside, type OutsideRequest } from "@/src/adapters/outgoing/fetch_outside.ts";
-import { FleetError, messageOf } from "@/src/base/errors.ts";
+import { FleetError, withCause } from "@/src/base/errors.ts";
 import type { Authority } from "../../model/certificate_order.ts";
 import { maybeJson } from "@/src/base/parse_json.ts";
 
@@ -143,7 +143,7 @@ export class SignedRequests {
     } catch (error) {
       this.#signal.throwIfAborted();
       const host = URL.parse(address)?.host ?? address;
-      throw new FleetError("unavailable", `${host} cannot be reached: ${messageOf(error)}`);
+      throw new FleetError("unavailable", withCause(`${host} cannot be reached`, error));
     }
   }
 }

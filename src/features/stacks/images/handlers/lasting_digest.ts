@@ -2,7 +2,7 @@
  * Finds a digest by which all nodes can pull an image of this node's engine. If no registry serves
  * the image, it is copied into the cluster's own registry.
  */
-import { messageOf } from "@/src/base/errors.ts";
+import { messageOf, withCause } from "@/src/base/errors.ts";
 import type { ObservedStack } from "@/src/core/stack/plan/plan.ts";
 import { pullProblem } from "@/src/model/images/pull_problem.ts";
 import { engineCopy, heldName } from "@/src/features/images/model/engine_copy.ts";
@@ -51,13 +51,13 @@ async function maybeStore(
   // If the registry does not answer, a copy is worth its room only if other nodes need it.
   if (origin === "engine" || !await sources.isOnlyNode()) {
     const stored = await sources.storeInCluster(image.Id, copy).catch((error) =>
-      warn(`${tag} was not stored in the cluster, so only this node has it: ${messageOf(error)}`)
+      warn(withCause(`${tag} was not stored in the cluster, so only this node has it`, error))
     );
     if (stored) return stored;
   }
   if (!digest) return undefined;
   await sources.engine.tag(image.Id, heldName(tag)).catch((error) =>
-    warn(`${tag} can be lost when its tag moves: ${messageOf(error)}`)
+    warn(withCause(`${tag} can be lost when its tag moves`, error))
   );
   return digest;
 }

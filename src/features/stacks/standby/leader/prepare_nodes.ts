@@ -4,7 +4,7 @@
  * until the node has that image too.
  */
 import { untilBeat } from "@/src/base/clock.ts";
-import { messageOf } from "@/src/base/errors.ts";
+import { messageOf, withCause } from "@/src/base/errors.ts";
 import { copiedSets, strangerOn } from "@/src/core/data/failover/copied_sets.ts";
 import { imageOfTask, tasksToTakeOver } from "@/src/core/data/standby/app_tasks.ts";
 import { type AppLoad, appLoad, chooseStandbyNode } from "@/src/core/data/standby/standby_node.ts";
@@ -162,7 +162,7 @@ export class StandbyNodes {
         Images.push(imageOfTask(task));
       } catch (error) {
         signal.throwIfAborted();
-        problems.push(`the image of ${task.ServiceAnnotations?.Name}: ${messageOf(error)}`);
+        problems.push(withCause(`the image of ${task.ServiceAnnotations?.Name}`, error));
       }
     }
     const Problem = problems[0]?.slice(0, MAX_SENTENCE_CHARS);
