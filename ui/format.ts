@@ -50,11 +50,16 @@ export function dateTime(ms: number): string {
   return `${new Date(ms).toLocaleDateString("sv-SE")} ${clockTime(ms)}`;
 }
 
+const UTC_TIME = /\b(?:(\d{4}-\d\d-\d\d) )?(\d\d:\d\d(?::\d\d)?) UTC\b/g;
+
 /** Converts the UTC times in a message from the cluster to the browser's time zone. */
 export function inLocalTime(sentence: string, now = Date.now()): string {
-  return sentence.replaceAll(/\b(\d\d:\d\d:\d\d) UTC\b/g, (_, time) => {
-    const day = new Date(now).toISOString().slice(0, 10);
-    return clockTime(Date.parse(`${day}T${time}Z`));
+  const today = new Date(now).toISOString().slice(0, 10);
+  return sentence.replaceAll(UTC_TIME, (_, day: string | undefined, time: string) => {
+    const ms = Date.parse(`${day ?? today}T${time}Z`);
+    const local = day ? dateTime(ms) : clockTime(ms);
+    const hasSeconds = time.length > "00:00".length;
+    return hasSeconds ? local : local.slice(0, -":00".length);
   });
 }
 

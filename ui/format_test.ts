@@ -11,6 +11,9 @@ Deno.test("every time is shown in the browser's time zone", () => {
     inLocalTime(`restarts at ${utc} UTC: failed 3 times in a row`, at.getTime()),
     "restarts at 03:04:05: failed 3 times in a row",
   );
+  const minute = `${at.toISOString().slice(0, 16).replace("T", " ")} UTC`;
+  assert.equal(inLocalTime(`the copy of ${minute}`), "the copy of 2026-01-02 03:04");
+  assert.equal(inLocalTime(`since ${utc.slice(0, 5)} UTC`, at.getTime()), "since 03:04");
 });
 
 Deno.test("logs are shown without the escape sequences of terminals", () => {

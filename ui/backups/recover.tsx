@@ -106,7 +106,7 @@ async function plan(way: Way, signal: AbortSignal): Promise<Planned> {
     return await planRestore(Aside ? `${name}@${Aside}` : name, Aside ? Node : "", signal);
   }
   const { MayStillRun = [] } = await getJson<{ MayStillRun?: string[] }>(volumePath(name), signal);
-  const warnings = MayStillRun.map(inLocalTime);
+  const warnings = MayStillRun.map((text) => inLocalTime(text));
   if (Kind === "copy") {
     const lines = [`${all}: fails over to the copy of ${time} on ${Node}.`];
     return { lines, warnings, requests: [[`${volumePath(name)}/use-copy`]] };
