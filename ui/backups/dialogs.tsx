@@ -1,7 +1,7 @@
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import type { ListedVolume } from "@/src/features/volumes/inventory/volume_list.model.ts";
-import type { BackupPlan } from "@/src/model/data/volume_backup.ts";
+import type { BackupPlan, KeepRules } from "@/src/model/data/volume_backup.ts";
 import {
   DEFAULT_KEEP,
   growsForEver,
@@ -10,6 +10,7 @@ import {
 } from "@/src/features/backups/schedules/keep_words.model.ts";
 import type { PlannedRestore } from "@/src/features/backups/records/model/snapshot.ts";
 import { type MoveBack, moveBackText } from "@/src/features/volumes/kept/kept_tree.model.ts";
+import { NEVER } from "@/src/features/backups/records/model/stack_backup.ts";
 import { getJson, send } from "../api.ts";
 import { dateTime } from "../format.ts";
 import { useLoaded, useStore } from "../hooks.ts";
@@ -55,6 +56,13 @@ const RULES = ["Last", "Hourly", "Daily", "Weekly", "Monthly", "Yearly"] as cons
 export const keptText = (plan: BackupPlan | undefined): string =>
   growsForEver(plan) ? `all backups: ${NO_RULES_TEXT}` : keepText(plan?.Keep) || "all backups";
 
+export interface TypedPlan {
+  /** Empty for none. */
+  readonly Schedule: string;
+  readonly Zone: string;
+  readonly Keep: KeepRules;
+}
+
 /** Only a new schedule gets rules preselected, so a change of the hour deletes no backups. */
 export function PlanBackups(
   {
@@ -65,12 +73,12 @@ export function PlanBackups(
     save = (body) => send("POST", `${volumePath(name)}/plan-backups`, body),
   }: Props & {
     plan: BackupPlan | undefined;
-    save?: (body: object) => Promise<void>;
+    save?: (body: TypedPlan) => Promise<void>;
     children?: ComponentChildren;
   },
 ) {
   const [times, field] = useForm({
-    Schedule: plan?.Schedule ?? "0 3 * * *",
+    Schedule: plan?.Schedule === NEVER ? "" : plan?.Schedule ?? "0 3 * * *",
     Zone: plan?.Zone ?? (plan?.Schedule ? "UTC" : Intl.DateTimeFormat().resolvedOptions().timeZone),
   });
   const shown = plan?.Keep ?? (plan?.Schedule === undefined ? DEFAULT_KEEP : {});
@@ -81,6 +89,7 @@ export function PlanBackups(
     >,
   );
   const Keep = Object.fromEntries(RULES.map((rule) => [rule, Number(counts[rule])]));
+  const Schedule = times.Schedule.trim();
   return (
     <Dialog
       title={`Schedule backups of ${name}`}
@@ -88,13 +97,14 @@ export function PlanBackups(
       wide
       missing={RULES.every((rule) => /^\d*$/.test(counts[rule])) ? "" : "Enter whole numbers."}
       onClose={onClose}
-      onConfirm={() => save({ ...times, Keep })}
+      onConfirm={() => save({ Schedule, Zone: times.Zone, Keep })}
     >
       {children}
       <div class="form">
         <Field label="Schedule (empty for none)" {...field("Schedule")} />
         <Field label="Time zone" {...field("Zone")} />
       </div>
+      {Schedule === "" && <p class="wrong">The scheduled backups of {name} end.</p>}
       <p class="soft">
         <code>0 3 * * *</code> is each night at 3:00. <code>@every 6h</code> works too.
       </p>

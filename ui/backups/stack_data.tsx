@@ -2,6 +2,7 @@
 import { useState } from "preact/hooks";
 import { lossNote, unusual } from "@/src/features/backups/records/model/losses.ts";
 import { missingText } from "@/src/features/backups/records/model/missing_parts.ts";
+import { KEEP_ALL } from "@/src/features/backups/schedules/keep_words.model.ts";
 import { unaccepted, uncoveredText } from "@/src/features/backups/save/uncovered.model.ts";
 import {
   NEVER,
@@ -11,12 +12,12 @@ import {
 } from "@/src/features/backups/records/model/stack_backup.ts";
 import type { ListedVolume } from "@/src/features/volumes/inventory/volume_list.model.ts";
 import { getJson, isOperator, mayDeploy, send } from "../api.ts";
-import { ago, dateTime } from "../format.ts";
+import { ago, dateTime, inLocalTime } from "../format.ts";
 import { backTo, useLoaded, useStore } from "../hooks.ts";
 import { Dialog, Dot, Facts, Name as Path, Warnings, WhenLoaded } from "../parts/basics.tsx";
 import { BrowseFiles } from "./browse_files.tsx";
 import { checkState, damagedCount } from "./check_state.ts";
-import { keptText, PlanBackups } from "./dialogs.tsx";
+import { keptText, PlanBackups, type TypedPlan } from "./dialogs.tsx";
 import { SET_ASIDE, useOverwrite } from "./overwrite.tsx";
 import { lacksText } from "@/src/features/backups/records/model/project_folder.ts";
 import type { StackDataPlan } from "@/src/features/volumes/jobs/stack_data.model.ts";
@@ -189,7 +190,7 @@ function usePlan<T extends StackDataPlan>(path: string, body: object) {
       {({ plan: { Lines, Warnings: warnings, Problems } }) => (
         <>
           {Problems.length === 0 && Lines.length > 0 && (
-            <ul class="plan">{Lines.map((line) => <li key={line}>{line}</li>)}</ul>
+            <ul class="plan">{Lines.map((line) => <li key={line}>{inLocalTime(line)}</li>)}</ul>
           )}
           <Warnings of={[...warnings, ...Problems]} />
         </>
@@ -279,16 +280,18 @@ function Move({ status: { Name: name, Data, Home }, onClose }: Props) {
   );
 }
 
-function Schedule({ status: { Name: name, Plan, IsCommon }, onClose }: Props) {
-  const [isForAll, setForAll] = useState(IsCommon || Plan?.Schedule === undefined);
-  const save = async (plan: object) => {
+/** Only the cluster's first schedule is for all apps by default, so that no other app loses one. */
+function Schedule({ status: { Name: name, Plan }, onClose }: Props) {
+  const [isForAll, setForAll] = useState(Plan?.Schedule === undefined);
+  const save = async (typed: TypedPlan) => {
+    // An empty schedule would give the app the common one.
+    const plan = { ...typed, Schedule: typed.Schedule || NEVER };
     if (isForAll) await send("POST", "/api/fleet/repository/plan-backups", plan);
-    const none = { Last: 0, Hourly: 0, Daily: 0, Weekly: 0, Monthly: 0, Yearly: 0 };
-    const own = isForAll ? { Schedule: "", Zone: "", Keep: none } : plan;
+    const own = isForAll ? { Schedule: "", Zone: "", Keep: KEEP_ALL } : plan;
     await send("POST", `${pathOf(name)}/plan-backups`, own);
   };
   return (
-    <PlanBackups name={name} plan={Plan} onClose={onClose} save={save}>
+    <PlanBackups name={isForAll ? "all apps" : name} plan={Plan} onClose={onClose} save={save}>
       <label class="check">
         <input
           type="checkbox"
