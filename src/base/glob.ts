@@ -1,6 +1,6 @@
 import { FleetError } from "./errors.ts";
 
-const MAX_PATTERN = 256;
+export const MAX_PATTERN = 256;
 
 /**
  * Returns a function that tells whether a name matches `pattern`: `*` matches any text, `?` one

@@ -10,6 +10,7 @@ import {
   confirm,
   everyAction,
   logIn,
+  service,
   shownOnce,
   visitor,
 } from "./support/account_actions.ts";
@@ -39,6 +40,53 @@ Deno.test("an administrator sets up a second factor and a signed webhook", async
   try {
     await secondFactor(browser, world);
     await webhook(browser, world);
+  } finally {
+    await browser.close();
+    await world.close();
+  }
+});
+
+Deno.test("a password that is shown once is never lost", async (t) => {
+  const [browser, world] = [await launchBrowser(), await pageWorld()];
+  try {
+    const Password = "four random words";
+    await world.send("POST", "/fleet/users", { Name: "ann", Role: "administrator", Password });
+    await service(world, "minecraft_server", "minecraft");
+    const { page } = await visitor(browser, 390);
+    await logIn(page, world, "ann", Password);
+    await page.waitForSelector("[data-link=live]", { state: "attached" });
+
+    await t.step("an administrator's own new password ends only the other sessions", async () => {
+      const sessions = () => world.store.byName("user", "ann")!.Sessions;
+      const own = sessions();
+      await world.backend.call("user.log-in", {
+        id: world.store.byName("user", "ann")!.ID,
+        lifeMs: 1e6,
+      });
+      await openPage(page, world, "#/people");
+      await page.click("button:has-text('New password…')");
+      await shownOnce(page);
+      assert.deepEqual(sessions(), own);
+    });
+
+    await t.step("a person gets an app from a list, and the dialog awaits the answer", async () => {
+      await page.click("text=Add a person…");
+      await page.fill("dialog input >> nth=0", "tom");
+      await page.getByLabel("Apps, with").fill("Minecraft");
+      await page.waitForSelector("dialog :text('No app is called Minecraft')");
+      await check(page, "people-apps", 390);
+      await page.getByLabel("Apps, with").fill("");
+      await page.getByRole("checkbox", { name: "minecraft" }).check();
+      const answer = Promise.withResolvers<void>();
+      await page.route("**/fleet/users", (route) => answer.promise.then(() => route.continue()));
+      await page.click("dialog[open] .buttons button:last-child");
+      await page.waitForSelector("dialog button:text-is('Cancel'):disabled");
+      await page.keyboard.press("Escape");
+      await page.keyboard.press("Escape");
+      answer.resolve();
+      await page.waitForSelector("dialog[open] .command code");
+      assert.deepEqual(world.store.byName("user", "tom")!.Spec.Stacks, ["minecraft"]);
+    });
   } finally {
     await browser.close();
     await world.close();

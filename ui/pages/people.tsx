@@ -1,12 +1,14 @@
 import { useState } from "preact/hooks";
+import { globMatcher, MAX_PATTERN } from "@/src/base/glob.ts";
 import { type Role, ROLES } from "@/src/model/access/roles.ts";
 import { isLimited, type ShownUser } from "@/src/features/accounts/model/user.ts";
 import { getJson, send } from "../api.ts";
 import { changedRights } from "../changed_rights.ts";
 import { backTo, showPage, useLoaded } from "../hooks.ts";
-import { Dialog, Empty, Name, Table, WhenLoaded } from "../parts/basics.tsx";
+import { Dialog, Empty, Name, Table, Warnings, WhenLoaded } from "../parts/basics.tsx";
 import { OnlyOnce } from "../parts/new_token.tsx";
 import { Check, Field } from "../parts/field.tsx";
+import { useStacks } from "../stack_rows.ts";
 
 const PAGE = "#/people";
 const PATH = "/api/fleet/users";
@@ -180,6 +182,7 @@ function Edit({ user, onClose }: { user?: ShownUser; onClose: () => void }) {
             example="shop-* blog"
             onChange={setStacks}
           />
+          <AppChoice patterns={patterns} onChange={(chosen) => setStacks(chosen.join(" "))} />
           <p class="soft">The person sees only these apps. Only deployers read their variables.</p>
         </>
       )}
@@ -200,6 +203,34 @@ function Edit({ user, onClose }: { user?: ShownUser; onClose: () => void }) {
         </>
       )}
     </Dialog>
+  );
+}
+
+const fitsAny = (pattern: string, names: readonly string[]): boolean =>
+  pattern.length <= MAX_PATTERN && names.some(globMatcher(pattern));
+
+/** Offers the apps that exist, and warns of each pattern that fits none of them. */
+function AppChoice(
+  { patterns, onChange }: { patterns: readonly string[]; onChange: (chosen: string[]) => void },
+) {
+  const names = useStacks().map(({ name }) => name);
+  const choose = (name: string, isChosen: boolean) =>
+    onChange(isChosen ? [...patterns, name] : patterns.filter((other) => other !== name));
+  const unknown = patterns.filter((pattern) => !fitsAny(pattern, names));
+  return (
+    <>
+      <div class="chips" role="group" aria-label="Existing apps">
+        {names.map((name) => (
+          <Check
+            key={name}
+            label={name}
+            value={patterns.includes(name)}
+            onChange={(isChosen) => choose(name, isChosen)}
+          />
+        ))}
+      </div>
+      <Warnings of={unknown.map((pattern) => `No app is called ${pattern} yet.`)} />
+    </>
   );
 }
 
@@ -233,7 +264,10 @@ function Password({ user, onClose }: UserProps) {
         setPassword(made.Password);
       }}
     >
-      <p class="plan">The old password ends, and {user.Name} is logged out. {endOfTokens(user)}</p>
+      <p class="plan">
+        The old password ends, and {user.Name} is logged out in every other browser.{" "}
+        {endOfTokens(user)}
+      </p>
     </Dialog>
   );
 }

@@ -1,6 +1,7 @@
 import { Inbox } from "lucide";
 import type { ComponentChildren } from "preact";
 import { useEffect, useRef, useState } from "preact/hooks";
+import { inLocalTime } from "../format.ts";
 import type { Loaded } from "../loading.ts";
 import type { State } from "../states.ts";
 import { Icon } from "./icon.tsx";
@@ -52,11 +53,11 @@ export function Skeleton({ rows = 4 }: { rows?: number }) {
 }
 
 export function Failure({ message }: { message: string }) {
-  return <p class="failure" role="alert">{message}</p>;
+  return <p class="failure" role="alert">{inLocalTime(message)}</p>;
 }
 
 export function Warnings({ of }: { of: readonly (string | undefined)[] }) {
-  return <>{of.map((text) => text && <p class="wrong" key={text}>{text}</p>)}</>;
+  return <>{of.map((text) => text && <p class="wrong" key={text}>{inLocalTime(text)}</p>)}</>;
 }
 
 /** Shown instead of an error while the page tries to resume a stream after a lost connection. */
@@ -174,7 +175,10 @@ export interface DialogProps {
   readonly wide?: boolean;
   /** Why the user cannot confirm the change yet; empty if they can. */
   readonly missing?: string;
-  /** Whether the dialog stays open after the change, to show its result. */
+  /**
+   * Whether the dialog stays open after the change, to show its result. It then cannot be closed
+   * while it works, because a result such as a password is shown only once.
+   */
   readonly keepOpen?: boolean;
   /** True for a dialog that only shows a result. Such a dialog has nothing to cancel. */
   readonly isResult?: boolean;
@@ -199,6 +203,7 @@ export function Dialog(
   const [error, setError] = useState("");
   const [warnings, setWarnings] = useState<readonly string[]>();
   useEffect(() => element.current?.showModal(), []);
+  const awaitsResult = busy && keepOpen && !warnings;
   const run = async () => {
     setBusy(true);
     setError("");
@@ -230,6 +235,8 @@ export function Dialog(
       ref={element}
       class={wide ? "wide" : ""}
       aria-labelledby="dialog-title"
+      closedby={awaitsResult ? "none" : "closerequest"}
+      onCancel={(event) => awaitsResult && event.preventDefault()}
       onClose={onClose}
     >
       <h2 id="dialog-title">{title}</h2>
@@ -240,7 +247,11 @@ export function Dialog(
           {error && <Failure message={error} />}
           <div class="buttons">
             {!isResult && (
-              <button type="button" onClick={() => element.current?.close()}>
+              <button
+                type="button"
+                disabled={awaitsResult}
+                onClick={() => element.current?.close()}
+              >
                 Cancel
               </button>
             )}

@@ -88,11 +88,14 @@ export const userRoutes: readonly Route[] = [
   route("POST /fleet/users/:name/password", "Set an account's password", {
     dashboard: "operator",
     body: [PasswordBody, "password"],
-    async serve(c, { backend, passwords, body: { Password } }) {
+    async serve(c, { backend, passwords, person, body: { Password } }) {
       const { ID } = await userOf(backend, c);
       const made = Password ?? newPassword();
       const password = await passwords.hash(made);
-      await backend.call("user.set-password", { id: ID, password }, c.req.raw.signal);
+      // The asking session stays, or its page could not show the new password.
+      const keep = person?.id === ID ? person.session : undefined;
+      const args = { id: ID, password, ...(keep !== undefined && { keep }) };
+      await backend.call("user.set-password", args, c.req.raw.signal);
       return c.json(Password === undefined ? { Password: made } : {});
     },
   }),
