@@ -71,13 +71,12 @@ type Editor = ReturnType<typeof useEditor>;
 /** The editor's state: the files, the person's choices, their plan, and the deployment. */
 function useEditor(stack: string | undefined, version: string) {
   const [name, setName] = useState(stack ?? "");
-  const stacks = useStacks();
-  const row = stacks.find((each) => each.name === stack);
+  const row = useStacks().find((each) => each.name === stack);
   const newest = currentFile(row);
   const base = row?.kept?.Versions.find(({ Version }) => String(Version) === version) ?? newest;
   const files = useEditedFiles(stack, version, newest?.Version ?? 0);
   const { text, project } = files;
-  const isPreselected = preselectsCompose(stacks.find((each) => each.name === name), version);
+  const isPreselected = preselectsCompose(row, version);
   const rules = useRules(text, { isPreselected, onChange: files.type });
   const choices = useChoices();
   const { prune, isOffered, setOffered, Safe } = choices;
@@ -88,6 +87,7 @@ function useEditor(stack: string | undefined, version: string) {
   const body = {
     File: rules.file,
     Prune: prune,
+    IsNew: stack === undefined,
     Project: project && mapProject(project, (all) => all.filter((one) => one.Name || one.Value)),
     ...(isOffered && { Safe }),
     ...(version ? { From: Number(version) } : {}),

@@ -131,6 +131,8 @@ export const DeployRequest = obj({
   Prune: opt(bool),
   /** The newest version when the person opened the file. A newer one refuses the request. */
   After: opt(int),
+  /** Set if the person means to create the stack. One that exists refuses the request. */
+  IsNew: opt(bool),
   /** The version whose configs and image digests a rollback restores. */
   From: opt(int),
   /** Set if a person has written `File` in an editor of fleet, which keeps no other copy. */

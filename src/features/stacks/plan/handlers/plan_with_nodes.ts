@@ -11,6 +11,9 @@ import type { ServicePlan } from "@/src/core/stack/plan/plan.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import { MACHINE_CALLS } from "@/src/model/calls/kernel_calls.ts";
 import type { NodeData } from "@/src/model/data/volume.ts";
+import type { View } from "@/src/model/view.ts";
+import { servicesOf } from "../../records/core/stack_services.ts";
+import { currentVersion } from "../../versions/core/history.ts";
 import type { FreedSubnet } from "../../writes/write.model.ts";
 import { containerVolumes } from "../../data/container_volumes.handlers.ts";
 import { missingVolumes } from "../../data/external_volumes.calls.ts";
@@ -52,10 +55,10 @@ export async function planWithNodes(planning: Planning): Promise<PlanWithData> {
 
 async function draftAndCheck(planning: Planning): Promise<CheckedDraft> {
   const mark = crypto.randomUUID().slice(0, 6);
-  const draft = await readCluster(
-    planning,
-    (view) => draftPlan(view, planning.input, { nowMs: Date.now(), mark }),
-  );
+  const draft = await readCluster(planning, (view) => {
+    if (planning.input.request.IsNew) checkNameIsFree(view, planning.input.stack);
+    return draftPlan(view, planning.input, { nowMs: Date.now(), mark });
+  });
   checkNoNewerVersion(planning.input.request, draft.current);
   const facts = await findImagesAndVolumes(planning, draft);
   const first = await check(planning, draft, facts);
@@ -71,6 +74,15 @@ async function check(planning: Planning, draft: Draft, facts: PlanFacts): Promis
     (view) => checkPlan({ view, nowMs: Date.now(), input, draft, facts }),
   );
   return { draft, facts, checked };
+}
+
+/** @throws FleetError conflict if the stack exists. One that is down still has its file and data. */
+function checkNameIsFree(view: View, stack: string): void {
+  if (servicesOf(view, stack).length === 0 && !currentVersion(view, stack)) return;
+  throw new FleetError(
+    "conflict",
+    `${stack} exists already: choose another name, or edit that app`,
+  );
 }
 
 /**
