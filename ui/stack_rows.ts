@@ -35,11 +35,9 @@ export const currentFile = (stack: StackRow | undefined): StackVersion | undefin
  * the stack's last deployment. Otherwise the stack's file would stay broken.
  */
 export function stackRollback(stack: ListedStack | undefined, page: string): string | undefined {
-  if (!stack?.Deployed.some((id) => page === `#/service/${id}/rollback`)) return undefined;
-  const earlier = stack.Versions.filter(({ Result, Undone }) => Result !== "aborted" && !Undone)
-    .slice(1);
-  const target = earlier.find(({ Previous }) => Previous) ?? earlier[0];
-  return target && `#/stack/${stack.Name}/edit/${target.Version}`;
+  if (stack?.LastWorking === undefined) return undefined;
+  const isDue = stack.Deployed.some((id) => page === `#/service/${id}/rollback`);
+  return isDue ? `#/stack/${stack.Name}/edit/${stack.LastWorking}` : undefined;
 }
 
 /** All stacks, sorted by name. */

@@ -41,6 +41,8 @@ export interface ListedStack extends Origin {
   readonly Differences: readonly string[];
   /** The ids of the services whose trouble, if they have any, is due to the last deployment. */
   readonly Deployed: readonly string[];
+  /** The last earlier version that has worked. A rollback to it ends such trouble. */
+  readonly LastWorking?: number;
   /** The result of each service in the last deployment. */
   readonly Findings?: readonly Finding[];
 }

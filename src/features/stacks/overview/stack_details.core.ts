@@ -4,7 +4,8 @@ import type { View } from "@/src/model/view.ts";
 import { rulesOfStack, servicesOf } from "../records/core/stack_services.ts";
 import { deployedBy, differencesOf } from "../versions/core/changed_services.ts";
 import { originOf } from "../versions/core/files_origin.ts";
-import { currentVersion } from "../versions/core/history.ts";
+import { currentVersion, hasRun, historyOf } from "../versions/core/history.ts";
+import { rollbackTarget } from "../versions/core/rollback_target.ts";
 import { versionsOf } from "./version_summaries.core.ts";
 import type { ListedStack, StackDetails } from "./listed_stack.model.ts";
 import { findingsField } from "../verdict/deployment_findings.model.ts";
@@ -23,7 +24,10 @@ export function listedStack(view: View, Name: string): ListedStack {
   const findings = findingsField(current && view.get("deployment", current.ID));
   const withAborted = true;
   const Versions = versionsOf(view, Name, withAborted);
-  return { Name, Versions, Differences, Deployed, ...origin, ...findings };
+  const isFailing = true;
+  const working = rollbackTarget(historyOf(view, Name).filter(hasRun), isFailing);
+  const wayBack = working && { LastWorking: working.version.Number };
+  return { Name, Versions, Differences, Deployed, ...wayBack, ...origin, ...findings };
 }
 
 export function stackDetails(view: View, name: string, NodeID: string): StackDetails {

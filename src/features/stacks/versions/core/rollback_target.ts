@@ -6,11 +6,13 @@ import { type Content, runsTheSame } from "./same_versions.ts";
 /**
  * The version to which a rollback returns: the newest earlier one that differs from the present
  * one, and that nobody has given up. A version is given up if its safe update was undone, or if it
- * has failed and the present version is a return to one from before it.
+ * has failed and the present version either fails too or is a return to one from before it.
  * @param history newest first
+ * @param isFailing whether the present version fails
  */
 export function rollbackTarget(
   history: readonly StackHistoryEntry[],
+  isFailing: boolean = hasFailed(history[0]?.deployment),
 ): StackHistoryEntry | undefined {
   // A version with `Repeats` runs the same as the version before it, so that one is the present.
   const [newest, ...earlier] = history[0]?.version.Repeats ? history.slice(1) : history;
@@ -20,12 +22,11 @@ export function rollbackTarget(
     hasRun(kept) && runsTheSame(withoutSecrets(kept.version), withoutSecrets(newest.version))
   );
   const isGivenUp = ({ deployment }: StackHistoryEntry, index: number): boolean => {
-    if (!deployment) return false;
-    if (deployment.Undone) return true;
+    if (deployment?.Undone) return true;
     // A higher index is an older version. If one of those is like the present, a rollback has
     // skipped this version.
     const wasRolledBackOver = isLikeNewest.includes(true, index + 1);
-    return hasFailed(deployment) && wasRolledBackOver;
+    return hasFailed(deployment) && (isFailing || wasRolledBackOver);
   };
   // If the newest version was aborted, it has changed nothing, so any earlier one differs from it.
   return earlier
@@ -43,5 +44,7 @@ const withoutSecrets = ({ Parts, ...rest }: Content): Content => ({
  * A task's error (`Trouble`) counts too, because a person often rolls back a version that crashes
  * before its deployment has a result.
  */
-const hasFailed = ({ Result, Services }: Deployment): boolean =>
-  Result === "failed" || (Result !== "converged" && Services.some(({ Trouble }) => Trouble));
+function hasFailed(deployment: Deployment | undefined): boolean {
+  if (!deployment || deployment.Result === "converged") return false;
+  return deployment.Result === "failed" || deployment.Services.some(({ Trouble }) => Trouble);
+}
