@@ -203,6 +203,9 @@ export async function get(path: string, signal?: AbortSignal): Promise<Response>
   return response;
 }
 
+const NO_ANSWER =
+  "The connection was lost, but the request may have arrived. Check its effect before you repeat it.";
+
 /** Sends a write request, such as POST or DELETE. @throws ApiFailure */
 export async function send<T>(method: string, path: string, body?: unknown): Promise<T> {
   const response = await fetch(path, {
@@ -210,6 +213,8 @@ export async function send<T>(method: string, path: string, body?: unknown): Pro
     credentials: "same-origin",
     headers: { "content-type": "application/json", ...proof() },
     ...(body === undefined ? {} : { body: typeof body === "string" ? body : JSON.stringify(body) }),
+  }).catch((cause: unknown) => {
+    throw new Error(NO_ANSWER, { cause });
   });
   if (!response.ok) throw await failureOf(response);
   const text = await response.text();

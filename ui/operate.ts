@@ -3,9 +3,14 @@ import {
   type Operation,
   type OperationRequest,
 } from "@/src/features/stacks/operations/operation.model.ts";
+import { ApiFailure } from "./api.ts";
 import type { Upkeep } from "./stack_upkeep.ts";
 
 type Send = <T>(method: string, path: string, body?: unknown) => Promise<T>;
+
+const RETRY_MS = 1_000;
+/** The leader keeps an ended operation for five minutes. */
+const MAX_TRIES = 300;
 
 /**
  * Has the leader stop, start or restart services, and returns its warnings at the end.
@@ -24,6 +29,19 @@ export async function operate(
     onDone?.(record.Services.filter(({ State }) => State === "done").map(({ ID }) => ID));
     if (record.Result === "done") return record.Warnings;
     if (record.Result === "failed") throw new Error(failureOf(record));
-    record = await send("GET", `/api/fleet/operations/${record.ID}?after=${record.Version.Index}`);
+    record = await nextState(send, record);
   }
+}
+
+/** Waits for a change of the operation. It goes on without the page, so a lost request is repeated. */
+async function nextState(send: Send, { ID, Kind, Version }: Operation): Promise<Operation> {
+  for (let tries = 0; tries < MAX_TRIES; tries++) {
+    try {
+      return await send<Operation>("GET", `/api/fleet/operations/${ID}?after=${Version.Index}`);
+    } catch (error) {
+      if (error instanceof ApiFailure && error.status < 500) throw error;
+    }
+    await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
+  }
+  throw new Error(`The ${Kind} has begun, but no manager answers. Check it before you repeat it.`);
 }
