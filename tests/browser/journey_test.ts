@@ -93,7 +93,7 @@ const STEPS: Record<string, (page: Page, host: LabHost) => Promise<void>> = {
   "the failed job has reached the channel": (_, host) => answers(host, [INBOX], /notes_report/),
 };
 
-async function deploy(page: Page): Promise<void> {
+async function deploy(page: Page, host: LabHost): Promise<void> {
   await go(page, "Apps");
   await page.click("text=Deploy an app…");
   await page.fill("input[placeholder=shop]", "notes");
@@ -115,6 +115,12 @@ async function deploy(page: Page): Promise<void> {
   await page.waitForSelector("tr:has-text('notes_inbox'):has-text('1 of 1')");
   await page.click("a[aria-label='Terminal in notes_inbox']");
   await page.waitForSelector("[data-terminal=connected]");
+  await page.keyboard.type("sleep 4321\n");
+  const id = (await host.docker(["ps", "-qf", "name=inbox"])).stdout.trim();
+  const sleeps = async () => (await host.docker(["exec", id, "ps"])).stdout.includes("sleep 4321");
+  await until("the command runs", sleeps, TIMEOUT_MS);
+  await go(page, "Apps");
+  await until("the command has ended with its page", async () => !await sleeps(), TIMEOUT_MS);
 }
 
 async function failJob(page: Page, host: LabHost): Promise<void> {

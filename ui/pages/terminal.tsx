@@ -50,7 +50,7 @@ export default function Terminal({ route: [, id = ""] }: PageProps) {
     fit.fit();
     const scheme = location.protocol === "https:" ? "wss" : "ws";
     const socket = new WebSocket(
-      `${scheme}://${location.host}/live/terminal/${id}?command=sh`,
+      `${scheme}://${location.host}/live/terminal/${id}`,
       `fleet.${session.csrf}`,
     );
     socket.binaryType = "arraybuffer";

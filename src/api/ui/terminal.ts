@@ -1,7 +1,13 @@
 import type { Context } from "hono";
 import type { Clock } from "../../base/clock.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
-import { type OpenRequest, runInTerminal, type TerminalInput } from "../../base/http/exec.ts";
+import {
+  hangUp,
+  type OpenRequest,
+  openShell,
+  type Shell,
+  type TerminalInput,
+} from "../../base/http/exec.ts";
 import { whileStanding } from "../access/standing.ts";
 import type { Backend } from "../backend.ts";
 import type { UiSession } from "./sessions.ts";
@@ -24,6 +30,7 @@ const MAX_WAITING = 1_024;
 const MAX_BUFFERED = 1024 * 1024;
 const BUFFERED_LOOK_MS = 20;
 const MAX_TERMINALS = 64;
+const HANG_UP_MS = 30_000;
 let open = 0;
 
 /**
@@ -52,7 +59,6 @@ export function openTerminal(
   if (open >= MAX_TERMINALS) {
     throw new FleetError("unavailable", `${MAX_TERMINALS} terminals are open already`);
   }
-  const command = c.req.query("command") || "sh";
   const { socket, response } = upgrade(c.req.raw, { protocol });
   open++;
   const ended = new AbortController();
@@ -62,7 +68,7 @@ export function openTerminal(
     () => ended.abort(new Error("your session has ended: log in again")),
   );
   // `run` writes the audit log entry before it passes on any input.
-  void run(backend, c.req.param("task")!, command, { socket, ended: ended.signal })
+  void run(backend, c.req.param("task")!, { socket, ended: ended.signal })
     .catch(() => {}).finally(() => {
       stop();
       open--;
@@ -73,7 +79,6 @@ export function openTerminal(
 async function run(
   backend: Backend,
   taskId: string,
-  command: string,
   { socket, ended }: { readonly socket: WebSocket; readonly ended: AbortSignal },
 ): Promise<void> {
   const controller = new AbortController();
@@ -92,13 +97,15 @@ async function run(
     controller.abort(new Error("the page was closed"));
   };
   await opened.promise;
+  const requests = (signal: AbortSignal): OpenRequest => (method, path, headers) =>
+    backend.exchange({ taskId, method, path, headers }, signal);
   let said = "the command has ended";
+  let shell: Shell | undefined;
   try {
-    await backend.call("terminal.open", { id: taskId, command }, controller.signal);
     const { signal } = controller;
-    const open: OpenRequest = (method, path, headers) =>
-      backend.exchange({ taskId, method, path, headers }, signal);
-    for await (const chunk of await runInTerminal(open, command, input, signal)) {
+    await backend.call("terminal.open", { id: taskId, command: "sh" }, signal);
+    shell = await openShell(requests(signal), input, signal);
+    for await (const chunk of shell.output) {
       if (socket.readyState !== WebSocket.OPEN) break;
       socket.send(chunk as Uint8Array<ArrayBuffer>);
       while (socket.bufferedAmount > MAX_BUFFERED && socket.readyState === WebSocket.OPEN) {
@@ -115,6 +122,10 @@ async function run(
       socket.close(1000);
     }
   }
+  const pid = shell?.pid();
+  if (pid === undefined) return;
+  const signal = AbortSignal.timeout(HANG_UP_MS);
+  await hangUp(requests(signal), pid, signal);
 }
 
 function decodeMessage(data: unknown): TerminalInput | undefined {

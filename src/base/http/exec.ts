@@ -32,28 +32,32 @@ export async function createExec(
   return { status: answer.status, text: await textOf(answer, MAX_ANSWER_BYTES) };
 }
 
+/** A shell with a terminal inside a container. */
+export interface Shell {
+  readonly output: AsyncIterable<Uint8Array>;
+  /** Its process id inside the container. Undefined if it has not started, or has ended. */
+  pid(): number | undefined;
+}
+
 /**
- * Runs a command with a terminal inside a container, and returns the terminal's output. The
- * connection that starts the command stays open and carries the terminal's input and output.
- * @throws FleetError invalid if the command is empty, unavailable with the engine's error message
+ * Starts `sh` with a terminal. The connection that starts it stays open, and carries the terminal's
+ * input and output.
+ * @throws FleetError unavailable with the engine's error message
  */
-export async function runInTerminal(
+export async function openShell(
   open: OpenRequest,
-  command: string,
   input: AsyncIterable<TerminalInput>,
   signal: AbortSignal,
-): Promise<AsyncIterable<Uint8Array>> {
-  const settings = {
+): Promise<Shell> {
+  const id = await newExec(open, {
     AttachStdin: true,
     AttachStdout: true,
     AttachStderr: true,
     Tty: true,
     Env: ["TERM=xterm-256color"],
-    Cmd: words(command),
-  };
-  const created = await createExec(open, JSON.stringify(settings), signal);
-  const id = field(created.text, "Id");
-  if (created.status !== 201 || id === undefined) throw refused(created.text);
+    // The engine tells only the process id on the host.
+    Cmd: ["sh", "-c", "echo $$; exec sh"],
+  }, signal);
   const start = JSON.stringify({ Detach: false, Tty: true });
   const { connection, answer } = await post(open, `exec/${id}/start`, start, {
     signal,
@@ -67,8 +71,53 @@ export async function runInTerminal(
     const resized = await open("POST", `exec/${id}/resize?${query}`, [["content-length", "0"]]);
     await textOf(await readAnswer(resized, signal), MAX_ANSWER_BYTES);
   };
+  const chunks = answer.body[Symbol.asyncIterator]();
+  // No input is sent before the first line, because the terminal would echo it.
+  const { pid, rest } = await readPid(chunks);
   void typeInto(connection, resize, input).catch(() => {});
-  return answer.body;
+  let hasEnded = false;
+  async function* output(): AsyncGenerator<Uint8Array> {
+    yield rest;
+    yield* { [Symbol.asyncIterator]: () => chunks };
+    hasEnded = !signal.aborted;
+  }
+  return { output: output(), pid: () => hasEnded ? undefined : pid };
+}
+
+/** Takes the process id from the start of the output. Any other text is the engine's error. */
+async function readPid(
+  chunks: AsyncIterator<Uint8Array>,
+): Promise<{ readonly pid?: number; readonly rest: Uint8Array }> {
+  let read = new Uint8Array();
+  for (;;) {
+    const { done, value } = await chunks.next();
+    if (done) return { rest: read };
+    read = Uint8Array.from([...read, ...value]);
+    const text = new TextDecoder().decode(read);
+    const line = /^(\d+)\r?\n/.exec(text);
+    if (line) return { pid: Number(line[1]), rest: read.slice(line[0].length) };
+    if (!/^\d{0,10}\r?$/.test(text)) return { rest: read };
+  }
+}
+
+/**
+ * Ends a shell and its foreground command, as the end of an SSH connection does. The engine leaves
+ * both running when their connection closes.
+ * @throws FleetError unavailable
+ */
+export async function hangUp(open: OpenRequest, pid: number, signal: AbortSignal): Promise<void> {
+  const id = await newExec(open, { Cmd: ["sh", "-c", `kill -HUP ${pid}`] }, signal);
+  const { answer } = await post(open, `exec/${id}/start`, '{"Detach":true}', { signal });
+  const text = await textOf(answer, MAX_ANSWER_BYTES);
+  if (answer.status !== 200) throw refused(text);
+}
+
+/** Returns the id of a new exec instance. */
+async function newExec(open: OpenRequest, settings: object, signal: AbortSignal): Promise<string> {
+  const created = await createExec(open, JSON.stringify(settings), signal);
+  const id = field(created.text, "Id");
+  if (created.status !== 201 || id === undefined) throw refused(created.text);
+  return id;
 }
 
 async function post(
@@ -106,16 +155,6 @@ async function typeInto(
   } finally {
     close(connection);
   }
-}
-
-/**
- * Splits a command line at spaces. There is no quoting: for complex commands, users can start a
- * shell.
- */
-function words(command: string): string[] {
-  const found = command.split(/\s+/).filter(Boolean);
-  if (found.length === 0) throw new FleetError("invalid", "a terminal needs a command");
-  return found;
 }
 
 function refused(text: string): FleetError {
