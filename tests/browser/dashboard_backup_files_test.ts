@@ -68,6 +68,11 @@ Deno.test("a file of a backup is found and saved, and never rendered", () =>
     for await (const { path } of readTar(ReadableStream.from([folder.bytes]))) paths.push(path);
     assert.deepEqual([folder.name, paths], ["invoices.tar", ["invoices", "invoices/42.pdf"]]);
 
+    await h1.sh(`mv ${repository} ${repository}.away`);
+    await page.getByRole("button", { name: /Download film\.mp4/ }).click();
+    await look("failed", "dialog .failure");
+    await h1.sh(`mv ${repository}.away ${repository}`);
+
     await h1.sh("rm -r data/invoices", { cwd });
     await page.getByLabel("Put back invoices").click();
     await page.getByRole("button", { name: "Put back", exact: true }).click();

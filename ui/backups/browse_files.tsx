@@ -6,7 +6,7 @@ import {
   SQLITE_ENDINGS,
 } from "@/src/features/backups/files/model/backup_files.ts";
 import type { StackBackup } from "@/src/features/backups/records/model/stack_backup.ts";
-import { getJson, send } from "../api.ts";
+import { get, getJson, send } from "../api.ts";
 import { bytes, dateTime } from "../format.ts";
 import { useLoaded } from "../hooks.ts";
 import { Dialog, Failure, Name, Table, VERBATIM, WhenLoaded } from "../parts/basics.tsx";
@@ -17,8 +17,9 @@ async function download(api: string, backup: string, { Path }: BackupFile): Prom
   const query = new URLSearchParams({ path: Path, backup, logs: "1" });
   const path = `${api}/backup-download?${query}`;
   const ticket = `/live/downloads?${new URLSearchParams({ path })}`;
-  const { url } = await send<{ url: string }>("POST", ticket);
+  const { url, result } = await send<{ url: string; result: string }>("POST", ticket);
   Object.assign(document.createElement("a"), { href: url, download: "" }).click();
+  await get(result);
 }
 
 export function BrowseFiles({ stack, onClose }: { stack: string; onClose: () => void }) {

@@ -521,5 +521,11 @@ Deno.test("a download's ticket works once, briefly, and only with its session an
     200,
     404,
   ]);
+  const result = async (url: string, { headers }: typeof operator) =>
+    (await fetch(url.replace("/download/", "/live/downloads/"), { headers })).status;
+  assert.deepEqual([await result(url, operator), await result(url, reader)], [204, 404]);
+  const refused = await ticket(reader);
+  await status(refused, reader.cookie);
+  assert.equal(await result(refused, reader), 403);
   close();
 });

@@ -51,6 +51,7 @@ const NARROWED_LIVE_ROUTES = [
   // These pass the request on to a route that is checked again.
   "GET /live/tunnel",
   "POST /live/downloads",
+  "GET /live/downloads/:ticket",
 ];
 
 /** @throws FleetError forbidden */
