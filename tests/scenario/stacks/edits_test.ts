@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { DOMAIN_LABEL } from "@/src/model/domains/service_domains.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { resumedSpec, withStop } from "@/src/model/services/stopped.ts";
 import { STACK, World } from "./world.ts";
 
 const FILE = `services:
@@ -58,6 +59,16 @@ Deno.test("a change that the file has taken up, or that was taken back, is not n
   world.write({ "compose.yaml": FILE.replace("api: {", "api: {deploy: {replicas: 3}, ") });
   assert.doesNotMatch(await world.fleet("up"), /undoes/);
   assert.deepEqual(await differences(world), []);
+});
+
+Deno.test("a stop and a start are no difference from the file", async () => {
+  await using world = await running();
+  await world.update("web", withStop, "ann");
+  await world.update("web", (spec) => resumedSpec(spec)!, "ann");
+  assert.deepEqual(await differences(world), []);
+  await world.update("web", withStop, "ann");
+  await world.update("web", scaled, "ann");
+  assert.doesNotMatch((await differences(world)).join(), /stopped/);
 });
 
 Deno.test("a deployment of one service leaves the changes of the others on record", async () => {

@@ -6,8 +6,7 @@ import { specDifferences } from "@/src/core/stack/plan/differences.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
 import type { Service } from "@/src/model/services/service.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
-import { keepScaled } from "@/src/model/services/scaling.ts";
-import { keepStopped } from "@/src/model/services/stopped.ts";
+import { rolledBack, STOPPED } from "@/src/model/services/stopped.ts";
 import { isCronjob } from "@/src/model/services/schedule_labels.ts";
 import { currentDeployment } from "../model/stack_lookups.ts";
 import type { Edit } from "../../records/model/stack.ts";
@@ -29,10 +28,12 @@ export const isDirect = ({ Version }: FieldChange): boolean => !Version;
  * scaling by load are not among them, because a deployment keeps these.
  */
 function changedFields(deployed: ServiceSpec, current: ServiceSpec): string[] {
-  const redeployed = keepStopped(keepScaled(deployed, current), current);
-  // A restart raises `ForceUpdate`. Under swarm-cronjob's labels, each run changes `Mode`.
+  const redeployed = rolledBack(deployed, current);
+  // A restart raises `ForceUpdate`. Under swarm-cronjob's labels, each run changes `Mode`. The mark
+  // of a stop stays on a service that a person has scaled up since.
   return specDifferences(redeployed, current)
     .map(({ field }) => field)
+    .filter((field) => field !== `Labels.${STOPPED}`)
     .filter((field) => field !== "ForceUpdate" && !(field === "Mode" && isCronjob(current)));
 }
 
