@@ -7,7 +7,7 @@ import { sinceEvent } from "../log_resume.ts";
 import { CutNote, Dot, Empty, Failure, Skeleton, Table, WhenLoaded } from "../parts/basics.tsx";
 import { nodeLabel } from "../parts/task_table.tsx";
 import { type Following, getStream, keepReading } from "../streams.ts";
-import type { ShownAudit } from "@/src/model/cluster/audit.ts";
+import { MAX_AUDIT_ENTRIES, type ShownAudit } from "@/src/model/cluster/audit.ts";
 import { chunksOf } from "../chunks.ts";
 
 /** A message from the agent's /events. */
@@ -140,11 +140,13 @@ async function* linesOf(body: ReadableStream<Uint8Array>): AsyncGenerator<string
 }
 
 const AUDIT_PERIOD_MS = 3_000;
+const FIRST_ENTRIES = 300;
 
 export function Audit() {
+  const [limit, setLimit] = useState(FIRST_ENTRIES);
   const entries = useLoaded(
-    "audit",
-    (signal) => getJson<ShownAudit[]>("/api/fleet/audit?limit=300", signal),
+    limit,
+    (signal) => getJson<ShownAudit[]>(`/api/fleet/audit?limit=${limit}`, signal),
     AUDIT_PERIOD_MS,
   );
   return (
@@ -176,6 +178,15 @@ export function Audit() {
             </Table>
           )}
       </WhenLoaded>
+      <p class="soft">
+        The cluster keeps the newest {MAX_AUDIT_ENTRIES} entries.{" "}
+        {entries.kind === "there" && entries.value.length === limit && limit < MAX_AUDIT_ENTRIES &&
+          (
+            <button type="button" onClick={() => setLimit(MAX_AUDIT_ENTRIES)}>
+              Show older entries
+            </button>
+          )}
+      </p>
     </>
   );
 }

@@ -33,6 +33,7 @@ import { homeNews } from "./placement/core/home_news.ts";
 import { forgetAbsences, maybeMoveHome } from "./placement/core/home.ts";
 import { requireReadableOriginals } from "./project_files/core/project_folder.ts";
 import { Operation } from "./operations/operation.model.ts";
+import { serviceChanges } from "./operations/core/audit_words.ts";
 import { operationRoutes } from "./operations/operation.routes.ts";
 import { detachedMounts } from "./project_files/adapters/detached_mounts.ts";
 import { staleFileProblems } from "./project_files/core/stale_file_problems.ts";
@@ -88,6 +89,7 @@ export const stacks: Feature<Pick<Host, "engine" | "tasks">> = {
   jobs: deploymentJobs,
   // The audit log names the object of a `stack.*` method by the argument `name`.
   audited: { stack: "name" },
+  changesOf: { service: serviceChanges },
   // Records a person's direct change of a deployed service.
   afterEdit: noteEdit,
   // These two keep a service's guards and proxy variables for the next deployment, when its spec

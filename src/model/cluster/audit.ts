@@ -24,7 +24,7 @@ export const Audit = obj({
   ObjectName: opt(str),
   /** The object's version before the change; absent for a new object. */
   From: opt(int),
-  /** What has changed in an account, such as `role viewer -> administrator`. */
+  /** What has changed in an account or a service, such as `role viewer -> administrator`. */
   Changes: opt(str),
   /** Why the request was refused; absent for a successful one. */
   Refusal: opt(str),
@@ -41,7 +41,7 @@ export interface ShownAudit {
   readonly Object: { readonly Type: string; readonly ID: string; readonly Name: string };
   readonly From?: number;
   readonly To?: number;
-  /** What has changed in an account. */
+  /** What has changed in an account or a service. */
   readonly Changes?: string;
   readonly Result: string;
 }
