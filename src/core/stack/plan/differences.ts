@@ -31,7 +31,12 @@ export interface FieldChange extends ChangeText {
   readonly withValues?: FieldChange;
 }
 
+/** A longer text loses the parts that it shares with its counterpart. */
 const MAX_TEXT = 80;
+/** The shared characters that stay on each side of a difference. */
+const CONTEXT = 30;
+/** The most characters of a difference. A plan says how many it leaves out. */
+const MAX_DIFFERENCE = 1_000;
 /** Maximum number of list entries to show. */
 const MAX_ENTRIES = 10;
 /** Variables without their values are short, so a plan names more of them. */
@@ -172,8 +177,7 @@ function listChange(
   }
   if (gone.length === 0) return { before: "", after: joined(added.map((entry) => `+ ${entry}`)) };
   if (added.length === 0) return { before: "", after: joined(gone.map((entry) => `- ${entry}`)) };
-  if (gone.length === 1 && added.length === 1) return valueChange(gone[0], added[0]);
-  return { before: joined(gone), after: joined(added) };
+  return { before: joined(gone, MAX_ENTRIES, added), after: joined(added, MAX_ENTRIES, gone) };
 }
 
 const isHiddenVariable = (entry: string): boolean =>
@@ -200,22 +204,24 @@ function without(list: readonly unknown[], other: readonly unknown[]): string[] 
   return list.map(fullText).filter((item) => left.get(item)?.pop() === undefined);
 }
 
-function joined(items: readonly string[], max = MAX_ENTRIES): string {
+/** @param counterparts the entries on the other side of the change, in the same order */
+function joined(
+  items: readonly string[],
+  max = MAX_ENTRIES,
+  counterparts: readonly string[] = [],
+): string {
   const more = items.length - max;
-  const shown = items.slice(0, max).map((item) => shortened(item, 0)).join(", ");
+  const shown = items.slice(0, max).map((item, i) => shortened(item, counterparts[i])).join(", ");
   return more > 0 ? `${shown} and ${more} more` : shown;
 }
 
-/** Formats both values, truncating long ones so that their first difference stays visible. */
 function valueChange(
   before: unknown,
   after: unknown,
 ): { readonly before: string; readonly after: string } {
   const old = fullText(before);
   const next = fullText(after);
-  let common = 0;
-  while (common < old.length && old[common] === next[common]) common++;
-  return { before: shortened(old, common), after: shortened(next, common) };
+  return { before: shortened(old, next), after: shortened(next, old) };
 }
 
 function isRecord(value: unknown): value is Record<string, unknown> {
@@ -236,14 +242,22 @@ function fullText(value: unknown): string {
   return typeof value === "string" ? value : JSON.stringify(withSortedKeys(value));
 }
 
-/**
- * Shortens `text` to at most `MAX_TEXT` characters. The part that is kept includes the character at
- * the index `needed`.
- */
-function shortened(text: string, needed: number): string {
+/** Shortens a long text, and keeps everything from its first to its last difference from `other`. */
+function shortened(text: string, other = ""): string {
   if (text.length <= MAX_TEXT) return text;
-  const start = needed < MAX_TEXT - 1 ? 0 : needed - MAX_TEXT / 2;
-  const head = start > 0 ? "…" : "";
-  const end = start + MAX_TEXT - head.length - 1;
-  return `${head}${text.slice(start, end)}${end < text.length ? "…" : ""}`;
+  if (other === "") return `${text.slice(0, MAX_TEXT - 1)}…`;
+  const shorter = Math.min(text.length, other.length);
+  let sameStart = 0;
+  while (sameStart < shorter && text[sameStart] === other[sameStart]) sameStart++;
+  let sameEnd = 0;
+  while (sameStart + sameEnd < shorter && text.at(-1 - sameEnd) === other.at(-1 - sameEnd)) {
+    sameEnd++;
+  }
+  const start = sameStart < MAX_TEXT ? 0 : sameStart - CONTEXT;
+  const end = Math.max(text.length - sameEnd + CONTEXT, start + MAX_TEXT - 1);
+  const kept = `${start > 0 ? "…" : ""}${text.slice(start, end)}`;
+  if (kept.length > MAX_DIFFERENCE) {
+    return `${kept.slice(0, MAX_DIFFERENCE)}… (${kept.length - MAX_DIFFERENCE} more characters)`;
+  }
+  return end < text.length ? `${kept}…` : kept;
 }

@@ -22,3 +22,13 @@ Deno.test("a change names its variables, and has their values only on request", 
   const { before, after } = change!.withValues!;
   assert.deepEqual([before, after], ["B=2, C=3", "B=4, D=5"]);
 });
+
+Deno.test("a long value loses only the parts that do not change", () => {
+  const same = "x".repeat(200);
+  const withEnv = (...Env: string[]) => ({ TaskTemplate: { ContainerSpec: { Env } } });
+  const long = (word: string) =>
+    withEnv(`A=${same}${word}1${same}${word}2${same}`, `B=${same}${word}3`);
+  const { before, after } = specDifferences(long("old"), long("new"))[0]!.withValues!;
+  assert.match(before, /^…x{30}old1x{200}old2x+…, …x{30}old3$/);
+  assert.match(after, /^…x{30}new1x{200}new2x+…, …x{30}new3$/);
+});
