@@ -14,6 +14,10 @@ import { type Following, getStream, keepReading } from "../streams.ts";
 const MAX_LINES = 5_000;
 /** Number of lines that are initially requested and drawn. */
 const FIRST_LINES = 500;
+/** Number of lines of each task that a search reads. */
+const SEARCHED_LINES = 50_000;
+/** How long the typing must pause before a search reads the log again. */
+const TYPING_MS = 400;
 /** Number of lines on a service's page. */
 const LAST_LINES = 10;
 /** Maximum number of tasks that the user can choose from. */
@@ -165,7 +169,9 @@ function LogView(
         {drawn.length === 0 && (
           <p class="soft">
             {text || task
-              ? "No line matches."
+              ? `No line matches so far. A search reads up to ${
+                SEARCHED_LINES.toLocaleString("en")
+              } lines back.`
               : following.kind === "reading"
               ? "Waiting for lines…"
               : "No lines."}
@@ -222,9 +228,14 @@ function useLog(
   const [room, setRoom] = useState(FIRST_LINES);
   const newest = useRef(held);
   newest.current = held;
+  const [sought, setSought] = useState(text);
+  useEffect(() => {
+    const timer = setTimeout(() => setSought(text), TYPING_MS);
+    return () => clearTimeout(timer);
+  }, [text]);
   useEffect(
-    () => followAll(sources, { tail, from, to }, setHeld, setFollowing),
-    [sources.map(({ path }) => path).join(), tail, from, to],
+    () => followAll(sources, { tail, from, to, text: sought, task }, setHeld, setFollowing),
+    [sources.map(({ path }) => path).join(), tail, from, to, sought, task],
   );
   const lines = frozen ?? held.lines;
   const found = useMemo(() => matching(lines, text, task), [lines, text, task]);
@@ -236,7 +247,7 @@ function useLog(
     setFrozen(undefined);
     setRoom(FIRST_LINES);
   };
-  useEffect(() => goOn(), [from, to]);
+  useEffect(() => goOn(), [from, to, sought, task]);
   const onScroll = () => {
     if (!scroll.isFree()) return;
     if (!scroll.isAtEnd()) freeze();
@@ -326,8 +337,8 @@ export function LastLines({ service, tasks }: { service: string; tasks: readonly
   const [{ lines }, setHeld] = useState<Held>(NOTHING);
   const [following, setFollowing] = useState<Following>({ kind: "reading" });
   useEffect(() => {
-    const source = { path: `/api/services/${service}/logs`, tail: LAST_LINES, from: "", to: "" };
-    return follow(source, setHeld, setFollowing);
+    const range = { tail: LAST_LINES, from: "", to: "", text: "", task: "" };
+    return follow({ path: `/api/services/${service}/logs`, ...range }, setHeld, setFollowing);
   }, [service]);
   const box = useRef<HTMLDivElement>(null);
   useLayoutEffect(() => box.current?.scrollTo(0, box.current.scrollHeight), [lines]);
@@ -399,6 +410,17 @@ interface Range {
   /** Start and end as local times, in the format of the browser's date field, or empty. */
   readonly from: string;
   readonly to: string;
+  /** Only the lines with this text and of this task are kept. Empty for all. */
+  readonly text: string;
+  readonly task: string;
+}
+
+/** The number of lines to request from each task. */
+function tailOf({ tail, to, text, task }: Range, hasStart: boolean): number | "all" {
+  // A number counts back from now, and not from the end time.
+  if (secondsOf(to) !== undefined) return "all";
+  if (text || task) return SEARCHED_LINES;
+  return hasStart ? MAX_LINES : tail;
 }
 
 /** Reads several logs as one, until the returned function is called. The worst state counts. */
@@ -437,10 +459,11 @@ function followAll(
 
 /** Reads the log until the returned function is called. Reconnects if the connection is lost. */
 function follow(
-  { path, service, tail, from, to }: Source & Range,
+  { path, service, ...range }: Source & Range,
   set: (held: Held) => void,
   setFollowing: (state: Following) => void,
 ): () => void {
+  const { from, to, text, task } = range;
   let held = NOTHING;
   let waiting: readonly LogLine[] = [];
   let timer: ReturnType<typeof setTimeout> | undefined;
@@ -460,18 +483,12 @@ function follow(
     const until = secondsOf(to);
     const query = "stdout=1&stderr=1&timestamps=1&details=1&" +
       (until === undefined ? "follow=1&" : `until=${until}&`) +
-      // If the range has an end time, request all lines. A numeric `tail` would not work, because
-      // it counts back from now and not from the end time.
-      (until !== undefined
-        ? "tail=all"
-        : since === undefined
-        ? `tail=${tail}`
-        : `tail=${MAX_LINES}`) +
+      `tail=${tailOf(range, since !== undefined)}` +
       (since === undefined ? "" : `&since=${since}`);
     const response = await getStream(`${path}?${query}`, signal);
     heard();
     for await (const lines of readLogLines(response)) {
-      const fresh = lines.filter(wanted);
+      const fresh = matching(lines, text, task).filter(wanted);
       if (fresh.length === 0) continue;
       // Cap the buffer, because lines can pile up while the tab is in the background.
       waiting = [...waiting, ...fresh.map((line) => ({ ...line, service, key: nextKey++ }))].slice(
