@@ -43,7 +43,7 @@ export function Images({ asked, id }: { asked: string; id: string }) {
                   </Empty>
                 )
                 : <List images={images} />}
-              {asked === "prune" && isOperator() && <Prune images={images} onClose={close} />}
+              {asked === "prune" && isOperator() && <Prune onClose={close} />}
               {chosen && asked === "remove" && isOperator() && (
                 <Remove image={chosen} onClose={close} />
               )}
@@ -102,25 +102,36 @@ function Remove({ image, onClose }: { image: ListedImage; onClose: () => void })
       onClose={onClose}
       onConfirm={() => send("DELETE", `/api/fleet/images/${image.ID}`)}
     >
-      <p class="plan">No service uses it. Its {bytes(image.Size)} become free on all machines.</p>
+      {users === "" && (
+        <p class="plan">No service uses it. Its {bytes(image.Size)} become free on all machines.</p>
+      )}
     </Dialog>
   );
 }
 
-function Prune({ images, onClose }: { images: readonly ListedImage[]; onClose: () => void }) {
-  const unused = images.filter(({ Services }) => Services.length === 0);
+function Prune({ onClose }: { onClose: () => void }) {
+  const unused = useLoaded(
+    "",
+    (signal) => getJson<ListedImage[]>("/api/fleet/images?unused=1", signal),
+  );
+  const hasAny = unused.kind === "there" && unused.value.length > 0;
+  const prune = async () =>
+    (await send<{ Problems: string[] }>("POST", "/api/fleet/images/prune?all=1")).Problems;
   return (
     <Dialog
       title="Clean up"
       confirm="Remove them"
       danger
-      missing={unused.length === 0 ? "Services need all of them." : ""}
+      missing={hasAny ? "" : "There is nothing to remove."}
       onClose={onClose}
-      onConfirm={() => send("POST", "/api/fleet/images/prune?all=1")}
+      onConfirm={prune}
     >
-      <p class="plan">
-        Images that no service needs: {unused.map(nameOf).join(", ") || "none"}
-      </p>
+      <WhenLoaded of={unused} rows={1}>
+        {(images) => (
+          <p class="plan">Images that will go: {images.map(nameOf).join(", ") || "none"}</p>
+        )}
+      </WhenLoaded>
+      <p class="soft">An image stays if a service needs it, or if it was stored minutes ago.</p>
     </Dialog>
   );
 }

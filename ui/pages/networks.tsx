@@ -168,7 +168,9 @@ function Remove({ network, users }: { network: NetworkRow; users: readonly Servi
       onClose={close}
       onConfirm={() => send("DELETE", `/api/networks/${network.id}`)}
     >
-      <p class="plan">No service uses the network. Its subnet becomes free.</p>
+      {users.length === 0 && (
+        <p class="plan">No service uses the network. Its subnet becomes free.</p>
+      )}
     </Dialog>
   );
 }

@@ -51,7 +51,9 @@ export function NodeChange({ action, ...props }: Props & { readonly action: Node
           onConfirm={() => set({ Availability: "active" })}
         >
           <p class="plan">
-            New tasks may be placed here again; what runs elsewhere stays there.
+            New tasks may be placed here again. After a minute or more, the apps whose home is this
+            machine move back with their data, and pause for that. An app that has failed over to a
+            copy stays away.
           </p>
         </Dialog>
       );

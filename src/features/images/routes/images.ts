@@ -4,6 +4,7 @@ import { callNode } from "@/src/model/calls/call_node.ts";
 import { listImages, lookUpImage, unneededImages } from "../core/listing.ts";
 import type { ListedImage } from "../model/image.ts";
 import { type Node, nodeName } from "@/src/model/nodes/node.ts";
+import type { View } from "@/src/model/view.ts";
 import type { Backend } from "@/src/api/backend.ts";
 import { looseBoolean } from "@/src/api/routes/query.ts";
 import { read } from "@/src/api/routes/read.ts";
@@ -21,13 +22,19 @@ import { withoutDigest } from "@/src/model/images/image_digest.ts";
 const SPARED_MS = 10 * 60_000;
 const SWEEP_TIMEOUT_MS = 60_000;
 
+const prunedImages = (view: View, all: boolean): ListedImage[] =>
+  unneededImages(view, all, Date.now() - SPARED_MS);
+
 /** Routes under /fleet/images for the images that the cluster stores. */
 export const imageRoutes: readonly Route[] = [
   route("GET /fleet/images", "List the cluster's images", {
     right: "see",
     sight: "view",
     dashboard: "read-only",
-    serve: (c, { backend }) => read(c, backend, listImages),
+    // With `unused`, only the images that a prune with `all` would remove now.
+    query: { unused: looseBoolean },
+    serve: (c, { backend, query: { unused } }) =>
+      read(c, backend, (view) => unused ? prunedImages(view, true) : listImages(view)),
   }),
   route("GET /fleet/images/:reference{.+}", "Show an image", {
     right: "see",
@@ -66,9 +73,7 @@ export const imageRoutes: readonly Route[] = [
     dashboard: "operator",
     query: { all: looseBoolean },
     async serve(c, { backend, query: { all } }) {
-      const { value: unneeded } = await backend.read((view) =>
-        unneededImages(view, all, Date.now() - SPARED_MS)
-      );
+      const { value: unneeded } = await backend.read((view) => prunedImages(view, all));
       const Removed: ListedImage[] = [];
       for (const image of unneeded) {
         try {
