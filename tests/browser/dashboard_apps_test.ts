@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import type { Page } from "playwright-core";
 import { bundleUi } from "@/scripts/bundle_ui.ts";
 import { fromRoot } from "@/scripts/run.ts";
+import { ALL_STACKS, NEVER } from "@/src/features/backups/records/model/stack_backup.ts";
 import { noteEdit } from "@/src/features/stacks/versions/core/edits.ts";
 import { advance } from "@/src/features/stacks/deploy/core/deployment_step.ts";
 import { violations } from "./support/accessibility.ts";
@@ -64,6 +65,17 @@ Deno.test("the dashboard shows apps truthfully, at every width", async (t) => {
       }
     });
 
+    await t.step("a new app cannot take the name of one that runs or is down", async () => {
+      await openLoaded(page, world, "#/stacks/new");
+      await page.fill(".cm-content", "services: {web: {image: other}}");
+      for (const name of ["shop", "archive"]) {
+        await page.fill("input[placeholder=shop]", name);
+        await see(`.failure:has-text('${name} exists already')`);
+        assert.ok(await page.isDisabled("button:text-is('Deploy')"));
+      }
+      await page.click("a:text-is('Cancel')");
+    });
+
     await t.step("apps that a person has stopped or taken down are folded away", async () => {
       await openLoaded(page, world, "#/");
       await see("[data-resting] summary:has-text('2 apps')");
@@ -111,6 +123,36 @@ Deno.test("the dashboard shows apps truthfully, at every width", async (t) => {
       assert.match(String(failure), /it does not start/);
       await closed();
       assert.deepEqual(specs().map(({ TaskTemplate }) => TaskTemplate?.ForceUpdate), [1, 1]);
+    });
+
+    await t.step("a restart outlasts a lost request, and happens once", async () => {
+      let lost = 0;
+      await page.route("**/fleet/operations/*", (route) => (lost++, route.abort()), { times: 1 });
+      await openLoaded(page, world, "#/stack/wiki/restart");
+      await confirm();
+      await closed();
+      assert.equal(lost, 1);
+      assert.deepEqual(specs().map(({ TaskTemplate }) => TaskTemplate?.ForceUpdate), [2, 2]);
+    });
+
+    await t.step("the audit log tells the actions apart, and has its older entries", async () => {
+      const wiki = [...world.store.all("audit")].find(({ Changes }) => Changes === "stop")!;
+      const ids = Array.from({ length: 300 }, (_, i) => `later${i}`);
+      world.write((tx) => ids.forEach((ID) => tx.create("audit", { ...wiki, ID, Changes: "" })));
+      await openLoaded(page, world, "#/audit");
+      await page.click("text=Show older entries");
+      for (const word of ["stop", "start", "restart"]) {
+        await see(`tr:has-text('wiki_web') .soft:text-is('${word}')`);
+      }
+      world.write((tx) => ids.forEach((ID) => tx.remove("audit", ID)));
+    });
+
+    await t.step("a search finds a line far beyond those on the page", async () => {
+      world.say("wiki_db", "a rare line", ...Array<string>(6_000).fill("a usual line"));
+      await openLoaded(page, world, "#/logs/stack/wiki");
+      await see(".log-line:has-text('a usual line')");
+      await page.fill("main input[type=search]", "rare");
+      await see(".log-line:has-text('a rare line')");
     });
 
     await t.step("the log of a stack follows all of its services", async () => {
@@ -166,6 +208,7 @@ Deno.test("the dashboard shows apps truthfully, at every width", async (t) => {
     });
 
     await t.step("a deployment shows its trouble, and is cancelled", async () => {
+      await openLoaded(page, world, "#/stack/notes");
       world.behave("notes_web", () => ({ State: "failed", Err: "task: non-zero exit (1)" }));
       await up("broken");
       world.write((tx) => void advance(tx, "notes.3"));
@@ -205,13 +248,15 @@ Deno.test("the dashboard shows apps truthfully, at every width", async (t) => {
       await see("[data-record] h2:has-text('3: cancelled')");
     });
 
-    await t.step("the overview rolls back the stack whose deployment has failed", async () => {
+    await t.step("the overview rolls a stack back to the last version that worked", async () => {
+      await up("broken-too");
+      world.write((tx) => void advance(tx, "notes.4"));
       await openLoaded(page, world, "#/");
       await page.click(".problems a[href^='#/stack/']:text('Roll back…')");
       await see("[data-plan]:has-text('notes:1')");
       world.behave("notes_web", () => ({}));
       await deploy();
-      await see("tr:has-text('4 (now)')");
+      await see("tr:has-text('5 (now)')");
       assert.equal(notes().Spec.TaskTemplate?.ContainerSpec?.Image, "notes:1");
     });
 
@@ -296,6 +341,29 @@ Deno.test("the dashboard shows apps truthfully, at every width", async (t) => {
       await see("[data-app=git] .tone-bad:has-text('damaged')");
     });
 
+    await t.step("an empty schedule ends the backups of this app alone", async () => {
+      const schedule = (name: string) => world.store.get("backup", name)?.Plan?.Schedule;
+      const common = schedule(ALL_STACKS);
+      assert.ok(common);
+      await openLoaded(page, world, "#/stack/wiki/schedule");
+      await page.getByLabel("Schedule (empty for none)").fill("");
+      await see("dialog :text('The scheduled backups of wiki end')");
+      await confirm();
+      await closed();
+      assert.deepEqual([schedule("wiki"), schedule(ALL_STACKS)], [NEVER, common]);
+    });
+
+    await t.step("single files that were set aside have no button that cannot work", async () => {
+      const before = world.aside.get("node1") ?? [];
+      const files = { id: "wiki_data@2026-01-01T00:00:00.000Z", bytes: 9, kind: "changes" };
+      world.aside.set("node1", [...before, files]);
+      await openLoaded(page, world, "#/volumes");
+      const fold = page.locator("[data-aside]:has-text('only the files that were changed')");
+      assert.match((await fold.textContent())!, /fleet volume restore/);
+      assert.equal(await fold.locator("button").count(), 0);
+      world.aside.set("node1", before);
+    });
+
     await t.step("a dead node changes the header, the counts and the topology", async () => {
       await openLoaded(page, world, "#/services");
       await see("tr:has-text('shop_web'):has-text('3 of 3')");
@@ -366,6 +434,11 @@ Deno.test("the dashboard shows apps truthfully, at every width", async (t) => {
       for (const name of ["app@sha256:111", "app@sha256:222", "app:latest"]) {
         await see(`td:has-text('${name}')`);
       }
+      await page.click("text=Clean up…");
+      await see("dialog :text('Images that will go: none')");
+      assert.ok(await page.isDisabled("dialog button.danger"), "new images are spared");
+      await page.keyboard.press("Escape");
+      await closed();
     });
 
     await t.step("every page is accessible, and no action is off the screen", async () => {

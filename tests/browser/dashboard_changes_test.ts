@@ -233,6 +233,7 @@ Deno.test("the dashboard can change stacks, services, nodes, secrets, networks a
       await confirm(page);
       assert.equal(node()?.Spec.Availability, "drain");
       await page.click("text=Activate…");
+      await page.waitForSelector("dialog:has-text('move back with their data')");
       await confirm(page);
       await page.click("text=Remove…");
       assert.ok(
@@ -281,6 +282,7 @@ Deno.test("the dashboard can change stacks, services, nodes, secrets, networks a
       assert.ok(world.store.byName("network", "back"));
       await page.click("tr:has-text('shop_default') >> text=Remove…");
       await page.waitForSelector("dialog:has-text('shop_cache uses it')");
+      assert.doesNotMatch(await page.innerText("dialog"), /No service uses/);
       await page.keyboard.press("Escape");
       await page.click("tr:has-text('back') >> text=Remove…");
       await confirm(page);
@@ -340,6 +342,7 @@ Deno.test("the dashboard can change stacks, services, nodes, secrets, networks a
       await openPage(page, world, "#/images");
       await page.click("tr:has-text('shop/web:2') >> text=Remove…");
       await page.waitForSelector("dialog:has-text('own needs it')");
+      assert.doesNotMatch(await page.innerText("dialog"), /No service uses/);
       await page.keyboard.press("Escape");
       await page.click("tr:has-text('shop/web:1') >> text=Remove…");
       await confirm(page);

@@ -92,6 +92,8 @@ export async function pageWorld(
           ? one(`${JSON.stringify({ Result: { Trees: kept.get(nodeId) ?? [] } })}\n`)
           : path.startsWith("compose-projects")
           ? one(`${JSON.stringify({ Result: composeProjects.get(nodeId) ?? [] })}\n`)
+          : path.startsWith("data-present")
+          ? one(`${JSON.stringify({ Result: [] })}\n`)
           : path.startsWith("proxy-access")
           ? one("[]")
           : path.startsWith("logs")
