@@ -354,14 +354,16 @@ Deno.test("the dashboard shows apps truthfully, at every width", async (t) => {
     });
 
     await t.step("single files that were set aside have no button that cannot work", async () => {
-      const before = world.aside.get("node1") ?? [];
-      const files = { id: "wiki_data@2026-01-01T00:00:00.000Z", bytes: 9, kind: "changes" };
-      world.aside.set("node1", [...before, files]);
+      const before = world.kept.get("node1")!;
+      const files = { ...before[0]!, name: "wiki_data", isPartial: true };
+      world.kept.set("node1", [...before, files]);
       await openLoaded(page, world, "#/volumes");
-      const fold = page.locator("[data-aside]:has-text('only the files that were changed')");
-      assert.match((await fold.textContent())!, /fleet volume restore/);
+      const fold = page.locator(
+        "[data-aside]:has-text('only the files that a restore has changed')",
+      );
+      assert.match((await fold.textContent())!, /fleet volume restore --to/);
       assert.equal(await fold.locator("button").count(), 0);
-      world.aside.set("node1", before);
+      world.kept.set("node1", before);
     });
 
     await t.step("a dead node changes the header, the counts and the topology", async () => {

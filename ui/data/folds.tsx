@@ -165,6 +165,14 @@ function KeptRow({ part }: { part: KeptTree }) {
       </td>
       <td class="reason">
         {keptText(part)}
+        {part.IsPartial && part.Reason !== "unfinished" && (
+          <div>
+            To get the files:{" "}
+            <code>
+              fleet volume restore --to FOLDER <Name of={shellWord(ID)} />
+            </code>
+          </div>
+        )}
         {part.IsUnique && <div>{UNIQUE_TEXT}</div>}
         {LastBecause && <div class="wrong">{LastBecause}</div>}
       </td>
