@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { minuteText } from "@/src/model/meta.ts";
 import { clockTime, dateTime, inLocalTime, plain, preciseTime } from "./format.ts";
 
 Deno.test("every time is shown in the browser's time zone", () => {
@@ -11,7 +12,7 @@ Deno.test("every time is shown in the browser's time zone", () => {
     inLocalTime(`restarts at ${utc} UTC: failed 3 times in a row`, at.getTime()),
     "restarts at 03:04:05: failed 3 times in a row",
   );
-  const minute = `${at.toISOString().slice(0, 16).replace("T", " ")} UTC`;
+  const minute = minuteText(at.toISOString());
   assert.equal(inLocalTime(`the copy of ${minute}`), "the copy of 2026-01-02 03:04");
   assert.equal(inLocalTime(`since ${utc.slice(0, 5)} UTC`, at.getTime()), "since 03:04");
 });
