@@ -22,6 +22,10 @@ async function download(api: string, backup: string, { Path }: BackupFile): Prom
   await get(result);
 }
 
+/** A long list would hide a message below it. */
+const scrollTo = (element: HTMLElement | null): void =>
+  element?.scrollIntoView({ block: "nearest" });
+
 export function BrowseFiles({ stack, onClose }: { stack: string; onClose: () => void }) {
   const api = `/api/fleet/stacks/${stack}`;
   const all = useLoaded(stack, (signal) => getJson<StackBackup[]>(`${api}/backups`, signal));
@@ -69,8 +73,10 @@ function Browser(
     setFilter("");
     setTyped("");
   };
-  const save = (file: BackupFile) =>
-    download(api, backup, file).then(() => setFailure(""), (error) => setFailure(error.message));
+  const save = (file: BackupFile) => {
+    setFailure("");
+    download(api, backup, file).catch((error) => setFailure(error.message));
+  };
   if (puttingBack !== undefined) {
     const close = () => setPuttingBack(undefined);
     return <PutBack api={api} backup={backup} path={puttingBack} onClose={close} />;
@@ -120,7 +126,11 @@ function Browser(
           />
         )}
       </WhenLoaded>
-      {failure && <Failure message={failure} />}
+      {failure && (
+        <div ref={scrollTo}>
+          <Failure message={failure} />
+        </div>
+      )}
     </>
   );
 }
