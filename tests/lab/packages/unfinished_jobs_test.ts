@@ -117,9 +117,12 @@ async function walk(t: Deno.TestContext, server: HomeServer, old: string, nas: s
   await t.step("new work on a worker of 0.3.0 is refused, and its app keeps running", async () => {
     const refusal = /node h2 has a version .*fleet upgrade --all/;
     await assert.rejects(h1.sh("fleet stack backup worker "), refusal);
-    await assert.rejects(run("worker", `fleet ${UPDATE} broken.yaml`), refusal);
+    const noNode = /on h2: .*another version of fleet.*fleet upgrade --all/;
+    await assert.rejects(run("worker", `fleet ${UPDATE} broken.yaml`), noNode);
     await expectDone("worker", h2);
   });
+  // The worker gets no calls, and the app must not stay stopped until its upgrade.
+  await t.step("move: the app runs on its old node again", () => expectDone("move", h2));
   await t.step("the upgraded worker backs the stack up, and restores it", async () => {
     await restart(h2);
     const isBackedUp = async () => (await h1.try("fleet stack backup worker")).code === 0;
@@ -128,8 +131,10 @@ async function walk(t: Deno.TestContext, server: HomeServer, old: string, nas: s
     await h1.sh("fleet stack restore --yes worker");
     await expectDone("worker", h2);
   });
-  // A worker of another version gets no calls, so the move from it can wait for its upgrade.
-  await t.step("move: the app runs on its new node", () => expectDone("move", h1));
+  await t.step("move: it can be repeated", async () => {
+    await h1.sh("fleet stack move --yes move h1");
+    await expectDone("move", h1);
+  });
   await Promise.all(commands);
   await t.step("a failed update on the worker is undone", async () => {
     await assert.rejects(run("worker", `fleet ${UPDATE} broken.yaml`), /the update was undone/);
