@@ -1,6 +1,7 @@
 /** Whether the domains and published ports of a running service lead to it, by the nodes' reports. */
 import { inRange } from "../../base/address_range.ts";
 import { domainName } from "../../model/domains/domain.ts";
+import { subnetOf } from "../../model/networks/network.ts";
 import { MAX_OWN_ADDRESSES, type Node } from "../../model/nodes/node.ts";
 import type { StoredFeature } from "../../model/objects.ts";
 import { hasPortAddresses, isLoopback, portAddresses } from "../../model/ports/port_addresses.ts";
@@ -80,16 +81,19 @@ export function homelessPort(view: View, service: Service): string | undefined {
 function mayExist(view: View, address: string): boolean {
   // Nodes report no IPv6 addresses.
   if (isLoopback(address) || address.includes(":")) return true;
+  // Nor do they report the gateways of the cluster's networks.
+  if ([...view.all("network")].some((network) => inRange(address, subnetOf(network)))) return true;
   const features: readonly AddressFeature[] = view.features;
   return features.some((feature) => feature.hasAddress?.(view, address)) ||
     [...view.all("node")].some((node) => mayHave(node, address));
 }
 
-function mayHave({ Description }: Node, address: string): boolean {
+function mayHave({ Description, Tunnel }: Node, address: string): boolean {
   const { OwnAddrs, EngineBridges = [] } = Description?.Overlay ?? {};
   const isListComplete = OwnAddrs !== undefined && OwnAddrs.length < MAX_OWN_ADDRESSES;
   if (!isListComplete || OwnAddrs.includes(address)) return true;
-  // The list leaves out the gateways of the engine's networks.
+  // The list leaves out the tunnel, and the gateways of the engine's networks.
+  if (address === Tunnel?.Addr) return true;
   return EngineBridges.flatMap(({ Subnets }) => Subnets)
     .some(({ Subnet }) => Subnet !== undefined && inRange(address, Subnet));
 }

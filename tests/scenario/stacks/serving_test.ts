@@ -84,9 +84,11 @@ Deno.test("a job does not wait for a late port, and does not succeed with a wron
 Deno.test("an app with a port at the address of a lost machine is unreachable", () => {
   const at = (address: string, Overlay: object = { OwnAddrs: ["192.168.1.9"] }) => {
     const Ports = [{ PublishedPort: 8080, TargetPort: 80 }];
+    const Tunnel = { Addr: "10.99.0.1" };
     const TaskTemplate = { ContainerSpec: { Labels: { "fleet.ports": `${address}:8080:80` } } };
     return storeWith({
-      node: [node("1", "ready", { Description: { Hostname: "h1", Overlay } })],
+      node: [node("1", "ready", { Description: { Hostname: "h1", Overlay }, Tunnel })],
+      network: [{ ID: "n", Spec: {}, IPAMOptions: { Config: [{ Subnet: "172.30.0.0/24" }] } }],
       floating: [{ ID: "192.168.1.250", Members: [] }],
       service: [service("web", { TaskTemplate, EndpointSpec: { Ports } }, { Endpoint: { Ports } })],
       task: [runningFor(60, {}, { Spec: TaskTemplate, EndpointSpec: { Ports } })],
@@ -96,7 +98,7 @@ Deno.test("an app with a port at the address of a lost machine is unreachable", 
   assert.deepEqual(problemsOf(at("192.168.1.5"), "web").map(({ Sentence }) => Sentence), [
     "it publishes port 8080 at 192.168.1.5, which no machine has",
   ]);
-  for (const address of ["192.168.1.9", "192.168.1.250", "127.0.0.1"]) {
+  for (const address of ["192.168.1.9", "192.168.1.250", "127.0.0.1", "10.99.0.1", "172.30.0.1"]) {
     assert.equal(stateOfWeb(at(address)), "running", address);
   }
   assert.equal(stateOfWeb(at("192.168.1.5", {})), "running", "h1 has not told its addresses");
