@@ -21,6 +21,8 @@ import type { Ruling } from "./ruling.ts";
 /** After a crash, a shorter run counts as a part of the crash loop. */
 const BRIEF_RUN_MS = 2_000;
 
+const ON_SCHEDULE = "runs only on its schedule";
+
 /** What the caller knows beyond the store. */
 export interface Observed {
   readonly nowMs: number;
@@ -54,9 +56,15 @@ export function judgeService(view: View, service: Service, observed: Observed): 
   const run = stateOf(view, service, isChanged, minRunMs);
   const readiness = readinessOf(view, service, observed.askedMs, run);
   const facts: Case = { ...observed, view, service, run, readiness, minRunMs };
-  const ruling = byContainer(facts) ?? byFormerVersion(facts) ?? byCrashes(facts) ??
-    byTasks(facts) ?? byPorts(facts) ?? byEvidence(facts);
+  const ruling = bySchedule(facts) ?? byContainer(facts) ?? byFormerVersion(facts) ??
+    byCrashes(facts) ?? byTasks(facts) ?? byPorts(facts) ?? byEvidence(facts);
   return { ...ruling, readiness, run };
+}
+
+/** A scheduled job's runs start and end during a safe update, which must not take that for crashes. */
+function bySchedule({ service, readiness, probed }: Case): Ruling | undefined {
+  if (!probed || !service.Schedule || !isJobMode(modeOf(service.Spec))) return undefined;
+  return { answer: "rests", state: readiness.State, why: ON_SCHEDULE };
 }
 
 /** A node that is asked knows of an end sooner than the store. */
@@ -127,7 +135,7 @@ function byTasks(
     case "idle":
     case "stopping":
     case "stopped": {
-      const why = service.Schedule ? "runs only on its schedule" : "is not started";
+      const why = service.Schedule ? ON_SCHEDULE : "is not started";
       return { answer: "rests", state, why };
     }
     case "waiting":
@@ -176,7 +184,7 @@ function byPorts(facts: Case): Ruling | undefined {
 function byEvidence({ service, run, readiness: { State: state }, probed }: Case): Ruling {
   if (state === "finished") {
     return service.Schedule
-      ? { answer: "rests", state, why: "runs only on its schedule" }
+      ? { answer: "rests", state, why: ON_SCHEDULE }
       : { answer: "serves", state, why: "has completed" };
   }
   const running = run.tasks.filter(({ Status, DesiredState }) =>

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { node, NOW, service, storeWith, task } from "@/tests/support/problem_state.ts";
-import { judgeService } from "./judge.ts";
+import { judgeService, type Observed } from "./judge.ts";
 import type { Probed } from "./probed_ports.ts";
 
 function said(tasks: object[], { probed, more }: { probed?: Probed; more?: object } = {}): string {
@@ -72,4 +72,24 @@ Deno.test("a port that is gone fails an update, unless another stands for it or 
   assert.equal(found("80", "8080"), "serves: listens on port 8080");
   assert.equal(found("80 9100", "80"), "runs: no longer listens on port 9100");
   assert.equal(found("80 53/udp", "80"), "runs: no longer listens on port 53/udp");
+});
+
+Deno.test("a run of a scheduled job is no failure of a safe update", () => {
+  const probed: Probed = {
+    container: "absent",
+    before: [],
+    listening: [],
+    exposed: [],
+    answers: [],
+    isUntouched: false,
+  };
+  const view = storeWith({
+    node: [node("1")],
+    service: [service("web", { Mode: { ReplicatedJob: {} } }, { Schedule: { Runs: [] } })],
+    task: [task("preparing")],
+  });
+  const answerTo = (observed: Observed) =>
+    judgeService(view, view.get("service", "web")!, observed).answer;
+  assert.equal(answerTo({ nowMs: NOW }), "starts");
+  assert.equal(answerTo({ nowMs: NOW, probed }), "rests");
 });
