@@ -460,6 +460,7 @@ nsenter util-linux util-linux util-linux util-linux util-linux
 wg wireguard-tools wireguard-tools wireguard-tools wireguard-tools wireguard-tools
 rsync rsync rsync rsync rsync rsync
 restic restic restic restic restic restic
+tar tar tar tar tar tar
 git git git git git git'
 
 missing_packages() {

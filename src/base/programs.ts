@@ -153,6 +153,13 @@ export const PROGRAMS: readonly Program[] = [
     optional: true,
   },
   {
+    name: "tar",
+    packages: packaged("tar"),
+    users: ["agent"],
+    without: "old data cannot be saved in a folder, and restores on a tight disk can fail",
+    optional: true,
+  },
+  {
     name: "git",
     packages: packaged("git"),
     users: ["agent", "tests"],
@@ -234,7 +241,6 @@ export const PROGRAMS: readonly Program[] = [
     ["python3", "python3"],
     ["aiosmtpd", "python3-aiosmtpd"],
     ["openssl", "openssl"],
-    ["tar", "tar"],
     ["gzip", "gzip"],
     ["curl", "curl"],
     ["sshd", "openssh-server"],

@@ -1,5 +1,6 @@
 /** A node's answers to the calls that list, send and delete its kept trees. */
 import { basename } from "node:path";
+import { requireProgram } from "@/src/base/installed.ts";
 import { type TarItem, writeTar } from "@/src/base/tar_stream.ts";
 import type { AnswerOf } from "@/src/model/calls/node_call.ts";
 import type { Infer } from "@/src/model/json.ts";
@@ -107,6 +108,8 @@ function checkedArchive(
   items: AsyncIterable<TarItem>,
   check: () => unknown,
 ): AsyncIterable<Uint8Array> {
+  // Once the archive has begun, no reason for a failure reaches the person.
+  requireProgram("tar");
   return writeTar((async function* () {
     yield* items;
     await check();
