@@ -106,8 +106,10 @@ function sparingText(
   switch (whyPruneSpares(row, isNamed)) {
     case "needed":
       return `a ${row.NeededBy} runs`;
-    case "folder":
-      return `fleet deletes no folder of yours; delete ${row.Name} on ${row.Node} yourself`;
+    case "folder": {
+      const advice = `to give it up, delete ${row.Name} on ${row.Node} yourself`;
+      return `fleet deletes no folder of yours; it ${riskOf(row)}; ${advice}`;
+    }
     case "unnamed": {
       const risk = riskOf(row);
       return risk && `it ${risk}; to delete it: ${command(all, row)}`;

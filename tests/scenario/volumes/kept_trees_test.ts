@@ -208,6 +208,18 @@ Deno.test("no prune deletes a folder that was left behind", async () => {
   assert.deepEqual(calls, []);
 });
 
+Deno.test("the advice to delete a left-behind folder says what that can lose", async () => {
+  const { fleet, leaveBehind, write, store } = world();
+  leaveBehind("/srv/notes");
+  const advice = async () =>
+    (await fleet(["prune", "-y"])).err.split("\n").find((line) => line.endsWith("yourself"))!;
+  assert.match(await advice(), /may have writes that exist nowhere else/);
+  const volume = store.get("volume", "/srv/notes")!;
+  const Places = [HOME, { ...volume.Places[1]!, GoneAt: LEFT_AT }];
+  write((tx) => tx.update("volume", { ...volume, Places }));
+  assert.match(await advice(), /may be the only copy/);
+});
+
 Deno.test("left-behind data comes back by a move to the node of its tasks", async () => {
   const { fleet, leaveBehind, store } = world();
   leaveBehind("db");
