@@ -75,6 +75,15 @@ Deno.test("a file that copies share takes its room only in the newest of them", 
   );
 });
 
+Deno.test("a whole tree has no size while one of its disks is missing", async () => {
+  await using node = await newNode("mkdir ../top; seq 9999 >../top/rows");
+  const pieces = { "": `${node.root}/engine/top`, "/mount": `${node.root}/unmounted` };
+  node.note(`db@${AT}`, { pieces });
+  node.note(`db@${LATER}`, { kind: "changes", pieces });
+  const { Trees } = await node.kept.list({ measure: "size" }, signal);
+  assert.deepEqual(Trees.map(({ bytes }) => bytes !== undefined), [false, true]);
+});
+
 Deno.test("a download joins the pieces of several disks, with odd names and links", async () => {
   await using node = await newNode(`
     mkdir -p ../top/mount ../top/.fleet-work-1 ../inner ../deep; cd ../top

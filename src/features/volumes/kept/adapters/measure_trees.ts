@@ -5,6 +5,7 @@ import { currentCopy } from "../../copies/adapters/kept_copies.ts";
 import { sizeOf } from "../../disks/adapters/folders.ts";
 import { keyOf } from "../../disks/adapters/own_folder.ts";
 import type { NodeTree } from "../../jobs/data_calls.model.ts";
+import { isReachable } from "../../set_aside/adapters/entries.ts";
 import { idOf, type LocalTree } from "./local_trees.ts";
 
 const MAX_CACHED = 1_000;
@@ -17,10 +18,11 @@ export async function withSizes(
 ): Promise<NodeTree[]> {
   const sizes = new Map<LocalTree, number>();
   for (const tree of trees) {
+    const pieces = Object.values(tree.pieces ?? { "": tree.path });
+    // The missing piece of a whole tree can be on a disk that is not mounted now.
+    if (!tree.facts.isPartial && !pieces.every(isReachable)) continue;
     let bytes = 0;
-    for (const piece of Object.values(tree.pieces ?? { "": tree.path })) {
-      bytes += await sizeOf(piece, limit) ?? 0;
-    }
+    for (const piece of pieces) bytes += await sizeOf(piece, limit) ?? 0;
     if (!limit.aborted) sizes.set(tree, bytes);
   }
   const ownSizes = await ownSizesOfCopies(ownFolder, trees, limit);

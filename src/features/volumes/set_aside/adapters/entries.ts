@@ -99,7 +99,7 @@ export function piecesOf(folder: string): Readonly<Record<string, string>> {
 }
 
 /** A tree can lie on another disk, whose failure must not block the work on all other data. */
-function isReachable(tree: string): boolean {
+export function isReachable(tree: string): boolean {
   try {
     return exists(tree);
   } catch {
