@@ -173,7 +173,10 @@ function byPorts(facts: Case): Ruling | undefined {
   const { view, service, run, nowMs, probed, readiness } = facts;
   if (readiness.State === "finished") return undefined;
   const startedMs = run.sinceMs ?? nowMs;
-  const closed = closedEntrance(view, service, { startedMs, nowMs });
+  // A safe update is not undone for the address of a service that it has left alone.
+  const closed = probed?.isUntouched
+    ? undefined
+    : closedEntrance(view, service, { startedMs, nowMs });
   if (closed || !probed) return closed;
   // Only a program that runs all the time must listen where the old version did.
   const before = probed.container === "absent" || worksByExiting(facts) ? [] : probed.before;

@@ -1,5 +1,6 @@
 /** The status, the problems and the jobs say of an app only what its nodes observe now. */
 import assert from "node:assert/strict";
+import { judgeService } from "@/src/core/serving/judge.ts";
 import { listProblems } from "@/src/core/problems/list.ts";
 import { findCauses } from "@/src/features/notifications/core/causes.ts";
 import { step } from "@/src/features/stacks/operations/core/step.ts";
@@ -102,6 +103,15 @@ Deno.test("an app with a port at the address of a lost machine is unreachable", 
     assert.equal(stateOfWeb(at(address)), "running", address);
   }
   assert.equal(stateOfWeb(at("192.168.1.5", {})), "running", "h1 has not told its addresses");
+
+  const inSafeUpdate = (isUntouched: boolean) => {
+    const view = at("192.168.1.5");
+    const ports = { before: [], listening: [], exposed: [], answers: [] };
+    const probed = { ...ports, container: "runs", isUntouched } as const;
+    return judgeService(view, view.get("service", "web")!, { nowMs: NOW, probed }).answer;
+  };
+  assert.equal(inSafeUpdate(false), "fails");
+  assert.equal(inSafeUpdate(true), "runs", "the update has not caused this");
 });
 
 Deno.test("a move whose target has lost its power does not blame the restart policy", () => {
