@@ -5,8 +5,9 @@ import { type Content, runsTheSame } from "./same_versions.ts";
 
 /**
  * The version to which a rollback returns: the newest earlier one that differs from the present
- * one, and that nobody has given up. A version is given up if its safe update was undone, or if it
- * has failed and the present version either fails too or is a return to one from before it.
+ * one, and that nobody has given up. A version is given up if its safe update was undone, if it has
+ * failed and the present version is a return to one from before it, or if its own changes have
+ * failed and the present version fails too.
  * @param history newest first
  * @param isFailing whether the present version fails
  */
@@ -26,7 +27,8 @@ export function rollbackTarget(
     // A higher index is an older version. If one of those is like the present, a rollback has
     // skipped this version.
     const wasRolledBackOver = isLikeNewest.includes(true, index + 1);
-    return hasFailed(deployment) && (isFailing || wasRolledBackOver);
+    if (!deployment || !hasFailed(deployment)) return false;
+    return wasRolledBackOver || (isFailing && !failsOnlyUntouched(deployment));
   };
   // If the newest version was aborted, it has changed nothing, so any earlier one differs from it.
   return earlier
@@ -47,4 +49,10 @@ const withoutSecrets = ({ Parts, ...rest }: Content): Content => ({
 function hasFailed(deployment: Deployment | undefined): boolean {
   if (!deployment || deployment.Result === "converged") return false;
   return deployment.Result === "failed" || deployment.Services.some(({ Trouble }) => Trouble);
+}
+
+/** Such a failure, as of a domain with a wrong port, says nothing about the version's changes. */
+function failsOnlyUntouched({ Services }: Deployment): boolean {
+  const failing = Services.filter(({ State, Trouble }) => State === "failed" || Trouble);
+  return failing.length > 0 && failing.every(({ Changed }) => !Changed);
 }
