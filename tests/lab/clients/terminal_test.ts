@@ -81,7 +81,7 @@ Deno.test("Ctrl-C ends the wait, and undoes nothing", async () => {
   const terminal = on(`exec ${CREATE}`, fake);
   await terminal.says(/overall progress: 0 out of 2/);
   await terminal.type("\x03");
-  assert.equal(await terminal.end(), 0, terminal.text);
+  assert.equal(await terminal.end(), 130, terminal.text);
   assert.match(terminal.text, /Operation continuing in background/);
   assert.deepEqual(fake.writes.map(({ path }) => path), ["/services/create"]);
 });
