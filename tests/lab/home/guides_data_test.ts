@@ -131,7 +131,7 @@ async function backToTwoMachines(server: HomeServer): Promise<void> {
   for (const name of ["h2", "h3", "h4"]) await h1.sh(`fleet node demote ${name}`);
   for (const name of ["h3", "h4"]) {
     await until(`${name} has left`, async () => {
-      await server.host(name).sh("fleet leave");
+      await server.host(name).sh("fleet leave --yes");
       return true;
     });
     await h1.sh(`fleet node rm --force --yes ${name}`);
