@@ -2,7 +2,6 @@
 import { useState } from "preact/hooks";
 import { lossNote, unusual } from "@/src/features/backups/records/model/losses.ts";
 import { missingText } from "@/src/features/backups/records/model/missing_parts.ts";
-import { KEEP_ALL } from "@/src/features/backups/schedules/keep_words.model.ts";
 import { unaccepted, uncoveredText } from "@/src/features/backups/save/uncovered.model.ts";
 import {
   NEVER,
@@ -287,7 +286,7 @@ function Schedule({ status: { Name: name, Plan }, onClose }: Props) {
     // An empty schedule would give the app the common one.
     const plan = { ...typed, Schedule: typed.Schedule || NEVER };
     if (isForAll) await send("POST", "/api/fleet/repository/plan-backups", plan);
-    const own = isForAll ? { Schedule: "", Zone: "", Keep: KEEP_ALL } : plan;
+    const own = isForAll ? { Schedule: "", Zone: "" } : plan;
     await send("POST", `${pathOf(name)}/plan-backups`, own);
   };
   return (
