@@ -12,6 +12,7 @@ import { StaleFile } from "./stale_file.ts";
 import { ProjectHome } from "@/src/model/stacks/project_home.ts";
 import { StuckMove } from "@/src/model/stacks/stuck_move.ts";
 import { AppStandby, FileStandby } from "@/src/model/stacks/standby.ts";
+import { CloneMark } from "@/src/model/stacks/clone.ts";
 import { ChosenNode } from "@/src/model/ports/chosen_node.ts";
 
 /** The volume or folder behind a mount whose source the compose file does not spell out. */
@@ -56,6 +57,8 @@ export const Stack = obj({
   StuckMove: opt(StuckMove),
   /** Set if the app is kept ready on another node. */
   Standby: opt(AppStandby),
+  /** Set if the stack is a clone. It is stored before the first service, and never taken off. */
+  Clone: opt(CloneMark),
   /**
    * The project's files of which running tasks see an outdated content, as the leader has last
    * found them.
