@@ -1,6 +1,5 @@
-/** The one list of jobs, the rule on which of them share a stack, and the one way to cancel. */
+/** The one list of jobs, and the rule on which of them share a stack. */
 import { compareText } from "../../base/compare_text.ts";
-import { FleetError } from "../../base/errors.ts";
 import { busyWith, type Job, jobTitle, type Silence } from "../../model/job.ts";
 import type { View } from "../../model/view.ts";
 import type { ControlContext } from "./context.ts";
@@ -9,20 +8,10 @@ import { controlFeatures } from "./feature.ts";
 export interface RunningJob extends Job {
   /** The id of another job that is only a step of this one. */
   readonly includes?: string | undefined;
-  /** The control method that cancels the job. */
-  readonly method: CancelMethodName;
   /** For a job that tasks carry out. The leader watches the calls of all others. */
   readonly silence?: (() => Silence | undefined) | undefined;
   /** Has the effect that `Cancel` names. */
   end(context: ControlContext): void;
-}
-
-type CancelMethodName = "job.cancel" | "stack.cancel" | "stack.cancel-move" | "volume.cancel";
-
-/** With `job`, it cancels only the job with this id. */
-export interface CancelMethod {
-  args: { name: string; job?: string };
-  result: { effect: string };
 }
 
 declare module "./feature.ts" {
@@ -64,30 +53,4 @@ export function jobInTheWay(
 export function checkStackFree(view: View, stack: string, wanted: Job["Kind"]): void {
   const job = jobInTheWay(view, stack, wanted);
   if (job) throw busyWith(job, wanted);
-}
-
-/**
- * Makes the handler of a method that finds its job by a stack's or a volume's name.
- * The handler throws `none` without such a job, and a conflict if the job must finish.
- */
-export function cancelling(
-  of: "stack" | "volume",
-  kinds: readonly Job["Kind"][],
-  none: (name: string, view: View) => FleetError,
-): (context: ControlContext, args: CancelMethod["args"]) => CancelMethod["result"] {
-  return (context, { name, job: id }) => {
-    const named = runningJobs(context.tx).filter(({ ID, Stack, Names }) =>
-      (of === "stack" ? Stack === name : Names?.includes(name)) && (id ?? ID) === ID
-    );
-    const [job] = kinds.flatMap((kind) => named.filter(({ Kind }) => Kind === kind));
-    if (!job) throw none(name, context.tx);
-    return cancel(context, job);
-  };
-}
-
-/** @throws FleetError conflict if the job must finish */
-export function cancel(context: ControlContext, job: RunningJob): CancelMethod["result"] {
-  if ("Refusal" in job.Cancel) throw new FleetError("conflict", job.Cancel.Refusal);
-  job.end(context);
-  return { effect: job.Cancel.Effect };
 }

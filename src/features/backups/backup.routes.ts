@@ -24,7 +24,6 @@ import {
   shownUrl,
 } from "@/src/features/volumes/replace/model/repository_access.ts";
 import { presentSnapshots } from "./restore/handlers/plan_query.ts";
-import { jobIdOfVolume } from "./jobs/core/running_jobs.ts";
 
 const PASSWORD_BYTES = 24;
 const newPassword = (): string =>
@@ -132,8 +131,8 @@ export const volumeBackupRoutes: readonly Route[] = [
     dashboard: "operator",
     async serve(c, { backend }) {
       const name = await dataNameOf(backend, c.req.param("name"), c.req.raw.signal);
-      const { value: job } = await backend.read((view) => jobIdOfVolume(view, name));
-      await backend.call("job.cancel", { name, job }, c.req.raw.signal);
+      const kinds = ["backup", "restore", "check"] as const;
+      await backend.call("job.cancel", { name, of: "volume", kinds }, c.req.raw.signal);
       return c.body(null, 204);
     },
   }),

@@ -46,7 +46,6 @@ export const backups: Feature<OwnBackups> = {
   liveTables: ["check"],
   migrations,
   methods,
-  audited: { job: "name" },
   sight,
   problems: (view, nowMs) => [
     ...volumeProblems(view, nowMs),

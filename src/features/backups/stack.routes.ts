@@ -18,7 +18,6 @@ import {
 import { backupsOf, stackBackups } from "./restore/handlers/list_backups.ts";
 import { stackIn } from "@/src/api/routes/lookup.ts";
 import { undoRestore } from "./restore/handlers/undo_request.ts";
-import { jobIdOfStack } from "./jobs/core/running_jobs.ts";
 
 declare module "@/src/api/routes/parts.ts" {
   interface FeatureParts {
@@ -107,9 +106,8 @@ export const stackDataRoutes: readonly Route[] = [
     sight: "stack",
     dashboard: "operator",
     async serve(c, { own }) {
-      const name = stackIn(c);
-      const { value: job } = await own.read((view) => jobIdOfStack(view, name));
-      await own.call("job.cancel", { name, job }, c.req.raw.signal);
+      const kinds = ["backup", "restore"] as const;
+      await own.call("job.cancel", { name: stackIn(c), of: "stack", kinds }, c.req.raw.signal);
       return c.body(null, 204);
     },
   }),

@@ -25,12 +25,9 @@ async function cancel(
     return refused(refusal(person, "cancel it: ask an administrator"));
   }
   try {
-    const done = await own.call(job.method, { name: job.Stack ?? job.Names![0]!, job: ID }, signal);
-    return {
-      ID,
-      Outcome: "cancelled",
-      Sentence: `Cancelled the ${title}${done ? `: ${done.effect}` : ""}`,
-    };
+    const name = job.Stack ?? job.Names![0]!;
+    const { effect } = await own.call("job.cancel", { name, job: ID }, signal);
+    return { ID, Outcome: "cancelled", Sentence: `Cancelled the ${title}: ${effect}` };
   } catch (error) {
     // After any other error, nobody knows whether the job has ended.
     if (kindOf(error) !== "conflict" && kindOf(error) !== "not-found") throw error;

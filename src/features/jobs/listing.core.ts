@@ -67,7 +67,7 @@ export const stalledJobs = (view: View, nowMs: number): Problem[] =>
 
 export const listJobs = (view: View, nowMs: number): ListedJob[] =>
   runningJobs(view).map((job) => {
-    const { end: _, includes: __, method: ___, silence: ____, ...shown } = job;
+    const { end: _, includes: __, silence: ___, ...shown } = job;
     const { Sentence, WayOut = "" } = stallOf(view, job, nowMs) ?? {};
     return {
       ...shown,

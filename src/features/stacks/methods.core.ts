@@ -1,5 +1,4 @@
 /** The control methods of stacks: the changes that the leader makes, each in one transaction. */
-import { FleetError } from "@/src/base/errors.ts";
 import { type DataOnNode, giveUpData, type Handlers } from "@/src/core/control/feature.ts";
 import { timeText } from "@/src/model/meta.ts";
 import type { Deployment } from "./records/model/stack.ts";
@@ -14,7 +13,6 @@ import {
 } from "./one_offs/life_cycle.core.ts";
 import type { Service } from "@/src/model/services/service.ts";
 import { safeUpdatesOf } from "./plan/core/safe_updates.ts";
-import { cancelling, type CancelMethod } from "@/src/core/control/jobs.ts";
 import type { DeployCall, DeploymentOrder } from "./plan/deploy_arguments.model.ts";
 import { beginOperation } from "./operations/core/records.ts";
 import type { NewOperation, Operation } from "./operations/operation.model.ts";
@@ -76,8 +74,6 @@ interface Methods {
   "network.share": { args: ShareRequest; result: ShareAnswer };
   /** Gives tasks to the containers that have joined such a local network since then. */
   "network.adopt": { args: { id: string; local: FoundNetwork }; result: null };
-  /** Cancels the stack's running update, rollback, deployment or removal. */
-  "stack.cancel": CancelMethod;
 }
 
 declare module "@/src/core/control/methods.ts" {
@@ -118,13 +114,4 @@ export const methods: Handlers<keyof Methods> = {
     adoptContainers(context, find(context.tx, "network", id), local);
     return null;
   },
-  "stack.cancel": cancelling(
-    "stack",
-    ["update", "rollback", "deployment", "removal"],
-    (name) =>
-      new FleetError(
-        "conflict",
-        `no deployment of ${name} is under way: "fleet stack rollback ${name}" undoes the last one`,
-      ),
-  ),
 };

@@ -241,7 +241,8 @@ export const stackRoutes: readonly Route[] = [
     sight: "stack",
     dashboard: "operator",
     async serve(c, { own }) {
-      await own.call("stack.cancel", { name: stackIn(c) }, c.req.raw.signal);
+      const kinds = ["update", "rollback", "deployment", "removal"] as const;
+      await own.call("job.cancel", { name: stackIn(c), of: "stack", kinds }, c.req.raw.signal);
       return c.body(null, 204);
     },
   }),

@@ -314,7 +314,7 @@ Deno.test("a failed move is tried four times, and a cancelled one once", async (
   assert.equal(await app.nodes(SHOP), "n2");
   app.offer("n2", "drain");
   await app.run();
-  app.perform("stack.cancel-move", { name: "s" });
+  app.perform("job.cancel", { name: "s", of: "stack", kinds: ["move"] });
   await app.advance(30 * MINUTE_MS);
   assert.equal(app.moves(), "");
 });

@@ -397,7 +397,7 @@ Deno.test("judge: a cancelled update stands still, and the same file continues i
   const deploy = { replicas: 3, update_config: { delay: "20s" } };
   const cancel = () => world.client.cancel("shop");
   await run(world, web("app:1", deploy));
-  await assert.rejects(cancel(), /409 .*no deployment of shop is under way/);
+  await assert.rejects(cancel(), /404 .*deployment or removal of shop is running/);
   const first = await world.deploy(web("app:2", deploy));
   await world.pass(10);
   await cancel();

@@ -68,7 +68,7 @@ Deno.test("a job leaves the data alone while an app ends, and a cancel spares th
     () => Promise.resolve(),
   );
   await Promise.all([assert.rejects(pass, /web.1 does not stop/), clock.pass(60_000)]);
-  cluster.perform("volume.cancel", { name: "common" });
+  cluster.perform("job.cancel", { name: "common", of: "volume", kinds: ["move"] });
   await cluster.run();
   assert.deepEqual([places(cluster), database(cluster)], [["n1", "n1", "n1"], before]);
 });

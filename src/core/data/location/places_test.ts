@@ -374,7 +374,7 @@ Deno.test("a move needs two nodes that can copy data, and says so before it begi
     refusal(without!),
   );
   assert.equal(world.call("volume.move", { name: "data" }).to, other);
-  world.call("volume.cancel", { name: "data" });
+  world.call("job.cancel", { name: "data", of: "volume", kinds: ["move"] });
   lack(holder);
   assert.throws(() => world.call("volume.move", { name: "data", to: other! }), refusal(holder));
 });
@@ -385,7 +385,7 @@ Deno.test("moves choose no node with another replica's data, and respect backups
   for (const node of [first, second]) world.report(node, "data");
   const free = ["h1", "h2", "h3"].find((node) => node !== first && node !== second);
   assert.equal(world.call("volume.move", { name: "data", from: first }).to, free);
-  world.call("volume.cancel", { name: "data" });
+  world.call("job.cancel", { name: "data", of: "volume", kinds: ["move"] });
   const volume = world.store.get("volume", "data")!;
   const Job = { ID: "j", Kind: "backup", Phase: "run", NodeID: first } as unknown as NonNullable<
     typeof volume.Job

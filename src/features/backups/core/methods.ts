@@ -20,7 +20,6 @@ import type { StackResult } from "../records/model/stack_backup.ts";
 import { planStackBackups } from "../schedules/core/stack_backup_plan.ts";
 import { startStackBackup } from "../save/core/start_stack_backup.ts";
 import { startStackRestore } from "../restore/core/start_stack_restore.ts";
-import type { CancelMethod } from "@/src/core/control/jobs.ts";
 import {
   cancelCheck,
   endCheck,
@@ -36,7 +35,6 @@ import type { JobChange, StackJob } from "../records/model/data_job.ts";
 import { endJob } from "../jobs/core/job_ends.ts";
 import { storeJob, withChange } from "../jobs/core/job_records.ts";
 import { putStackBackups } from "../records/core/stack_records.ts";
-import { cancelJob } from "../jobs/core/running_jobs.ts";
 import { advanceRestore } from "../restore/core/restore_progress.ts";
 
 interface Methods {
@@ -170,8 +168,6 @@ interface Methods {
     };
     result: null;
   };
-  /** Cancels the job with the id `job`. `name` is its stack or volume, for the audit log. */
-  "job.cancel": CancelMethod;
   /** These two change nothing. They put a download, or a restore of a path, into the audit log. */
   "stack.download": { args: { name: string }; result: null };
   "stack.restore-path": { args: { name: string }; result: null };
@@ -211,7 +207,6 @@ export const methods: Handlers<keyof Methods> = {
     return null;
   },
   "job.ended": endJob,
-  "job.cancel": cancelJob,
   "stack.download": () => null,
   "stack.restore-path": () => null,
 };

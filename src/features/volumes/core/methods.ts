@@ -30,10 +30,7 @@ import { moveVolume } from "../moves/core/volume_moves.ts";
 import { endMove, progressMove } from "../moves/core/move_ends.ts";
 import { recallData } from "../inventory/core/recall_after_restore.ts";
 import { recordNodesAsked, reportVolumes } from "../inventory/core/volume_reports.ts";
-import { findVolume, forgetVolume } from "../inventory/core/volume_records.ts";
-import { cancelling, type CancelMethod } from "@/src/core/control/jobs.ts";
-import { FleetError } from "@/src/base/errors.ts";
-import { dataTitle } from "@/src/model/data/task_data.ts";
+import { forgetVolume } from "../inventory/core/volume_records.ts";
 import type { StackMoveAnswer } from "../moves/stack_move.model.ts";
 
 interface Methods {
@@ -80,7 +77,6 @@ interface Methods {
     args: { name: string; from?: string; to?: string; isForDrain?: boolean };
     result: { id: string; to: string };
   };
-  "volume.cancel": CancelMethod;
   /** Records the progress of a move. The result is false if the move was aborted. */
   "volume.progress": {
     args: {
@@ -161,14 +157,11 @@ interface Methods {
   };
   /** Starts moving all of a stack's data to the node `to`. */
   "stack.move": { args: { name: string; to: string }; result: StackMoveAnswer };
-  "stack.cancel-move": CancelMethod;
 }
 
 declare module "@/src/core/control/methods.ts" {
   interface ControlMethods extends Methods {}
 }
-
-const notFound = (text: string): FleetError => new FleetError("not-found", text);
 
 export const methods: Handlers<keyof Methods> = {
   "volume.report": reportVolumes,
@@ -178,11 +171,6 @@ export const methods: Handlers<keyof Methods> = {
   "volume.download": () => null,
   "volume.forget": forgetVolume,
   "volume.move": moveVolume,
-  "volume.cancel": cancelling(
-    "volume",
-    ["move"],
-    (name, view) => notFound(`${dataTitle(findVolume(view, name).ID)} is not being moved`),
-  ),
   "volume.progress": progressMove,
   "volume.moved": endMove,
   "volume.reset": resetVolume,
@@ -197,9 +185,4 @@ export const methods: Handlers<keyof Methods> = {
   "volume.doubt": recordDoubt,
   "volume.loss-ended": endLoss,
   "stack.move": moveStack,
-  "stack.cancel-move": cancelling(
-    "stack",
-    ["move"],
-    (name) => notFound(`the stack ${name} is not being moved`),
-  ),
 };

@@ -62,6 +62,9 @@ Deno.test("the refusals of a move call a folder a folder", () => {
   const [world, name] = [new VolumeWorld("h1", "h2"), "/srv/notes"];
   world.stay();
   const holder = world.start("db", 1, name);
-  assert.throws(() => world.call("volume.cancel", { name }), /\S+ is not being moved/);
+  assert.throws(
+    () => world.call("job.cancel", { name, of: "volume", kinds: ["move"] }),
+    /no move of .+ is running/,
+  );
   assert.throws(() => world.call("volume.move", { name, to: holder }), /\S+ is on h\d/);
 });

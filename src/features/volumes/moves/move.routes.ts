@@ -54,7 +54,7 @@ export const moveRoutes: readonly Route[] = [
   route("POST /fleet/volumes/:name/cancel", "Cancel a move", {
     async serve(c, { backend }) {
       const name = await dataNameOf(backend, c.req.param("name"), c.req.raw.signal);
-      await backend.call("volume.cancel", { name }, c.req.raw.signal);
+      await backend.call("job.cancel", { name, of: "volume", kinds: ["move"] }, c.req.raw.signal);
       return c.body(null, 204);
     },
   }),
@@ -89,7 +89,8 @@ export const moveRoutes: readonly Route[] = [
   route("POST /fleet/stacks/:stack/cancel-move", "Cancel a stack's move", {
     dashboard: "operator",
     async serve(c, { backend }) {
-      await backend.call("stack.cancel-move", { name: stackIn(c) }, c.req.raw.signal);
+      const name = stackIn(c);
+      await backend.call("job.cancel", { name, of: "stack", kinds: ["move"] }, c.req.raw.signal);
       return c.body(null, 204);
     },
   }),

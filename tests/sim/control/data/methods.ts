@@ -101,7 +101,6 @@ export const REASONS: Readonly<Record<string, readonly string[]>> = {
   "changes services with their own methods; tests/sim/control/stacks simulates the rest": [
     "stack.write",
     "stack.keep-volumes",
-    "stack.cancel",
     "stack.standby-node",
   ],
   "changes only the list of problems": ["job.stalls", "checkup.store"],
@@ -124,7 +123,6 @@ export const REASONS: Readonly<Record<string, readonly string[]>> = {
   "joins the simulated moves, backups and restores; deno task faults databases has it on real engines":
     [
       "stack.blanks",
-      "stack.cancel-move",
       "stack.plan-backups",
     ],
   "only writes an entry of the audit log": [

@@ -79,10 +79,12 @@ export const VOLUME_COMMANDS: Readonly<Record<string, Step>> = {
   },
   "cancel a move": {
     weight: 10,
-    methods: ["volume.cancel"],
+    methods: ["job.cancel"],
     run: (world) =>
-      world.call("volume.cancel", {
+      world.call("job.cancel", {
         name: world.pick(world.all("volume").filter((v) => v.Move)).ID,
+        of: "volume",
+        kinds: ["move"],
       }),
   },
   "copies": { weight: 4, methods: ["volume.update"], run: (world) => planCopies(world) },

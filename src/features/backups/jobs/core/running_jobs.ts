@@ -3,18 +3,13 @@
  * says what cancelling it does, and has the function that cancels it.
  */
 import { shellWord } from "@/src/base/shell_words.ts";
-import { cancel, type CancelMethod, type RunningJob } from "@/src/core/control/jobs.ts";
-import { busyWith, CANCELLED, type Job, jobTitle } from "@/src/model/job.ts";
-import { dataTitle } from "@/src/model/data/task_data.ts";
+import type { RunningJob } from "@/src/core/control/jobs.ts";
+import { CANCELLED, type Job, jobTitle } from "@/src/model/job.ts";
 import type { View } from "@/src/model/view.ts";
 import { jobProgress } from "../job_progress.model.ts";
 import { namesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import { endJob } from "./job_ends.ts";
-import { type DataJob, jobOfStack } from "../../records/model/data_job.ts";
-import { FleetError } from "@/src/base/errors.ts";
-import type { ControlContext } from "@/src/core/control/context.ts";
-import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
-import { findVolume } from "@/src/features/volumes/inventory/core/volume_records.ts";
+import type { DataJob } from "../../records/model/data_job.ts";
 
 export const backupJobs = (view: View): RunningJob[] =>
   [...view.all("job")].map((job) => listedJob(view, job));
@@ -28,7 +23,6 @@ function listedJob(view: View, job: DataJob): RunningJob {
     Names: namesOf(Parts),
     ...jobProgress(job),
     Cancel: cancellationOf(view, job),
-    method: "job.cancel",
     end: (context) => void endJob(context, { id: ID, result: { Problem: CANCELLED } }),
   };
 }
@@ -56,33 +50,4 @@ function cancellationOf(view: View, job: DataJob): Job["Cancel"] {
     Refusal:
       `the ${title} has begun to replace the data, and services must not start with a part of it: let it finish${alternative}`,
   };
-}
-
-/** @throws FleetError not-found; conflict if the job must finish */
-export function cancelJob(
-  context: ControlContext,
-  { name, job: id }: CancelMethod["args"],
-): CancelMethod["result"] {
-  const job = backupJobs(context.tx).find(({ ID }) => ID === id);
-  if (!job) throw new FleetError("not-found", `the job of ${name} has ended already`);
-  return cancel(context, job);
-}
-
-/** The id of the stack's own job, to cancel it. @throws FleetError not-found */
-export function jobIdOfStack(view: View, stack: string): string {
-  const job = jobOfStack(view, stack);
-  if (job) return job.ID;
-  throw new FleetError("not-found", `no backup or restore of ${stack} is running`);
-}
-
-/**
- * The id of the job that has this volume among its parts, to cancel it.
- * @throws FleetError not-found; unavailable during a safe update
- */
-export function jobIdOfVolume(view: View, name: string): string {
-  const job = backupJobs(view).find(({ Names }) => Names?.includes(name));
-  if (job) return job.ID;
-  const other = reservationOf(findVolume(view, name));
-  if (other?.Kind === "update") throw busyWith(other);
-  throw new FleetError("not-found", `no backup, restore or check of ${dataTitle(name)} is running`);
 }

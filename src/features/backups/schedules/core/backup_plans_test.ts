@@ -10,7 +10,7 @@ import { setRepository } from "../../repository/core/repositories.ts";
 import { planBackups } from "./backup_plans.ts";
 import { doubtVolumes } from "../../recovery/core/doubt_volumes.ts";
 import { endJob } from "../../jobs/core/job_ends.ts";
-import { jobIdOfVolume } from "../../jobs/core/running_jobs.ts";
+import { perform } from "@/src/core/control/perform.ts";
 import { startJob } from "../../core/volume_jobs.ts";
 import { endMove } from "@/src/features/volumes/moves/core/move_ends.ts";
 import { reportVolumes } from "@/src/features/volumes/inventory/core/volume_reports.ts";
@@ -260,7 +260,8 @@ Deno.test("invalid input is refused with the fix", () => {
     /not a snapshot/,
   );
   assert.throws(
-    () => jobIdOfVolume(context.tx, name),
+    () =>
+      perform(context, "job.cancel", { name, of: "volume", kinds: ["backup", "restore", "check"] }),
     /no backup, restore or check/,
   );
   const set = (url: string, env = {}) => () => setRepository(context, { ...REPOSITORY, url, env });

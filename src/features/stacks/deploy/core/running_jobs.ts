@@ -16,7 +16,6 @@ export function* deploymentJobs(view: View): Iterable<RunningJob> {
     yield {
       ID: open.ID,
       Stack,
-      method: "stack.cancel",
       // The nodes that the deployment waits for, and since when they have shown no progress.
       silence: () => silenceOf(view, open),
       end: ({ tx }) => cancelDeployment(tx, open),

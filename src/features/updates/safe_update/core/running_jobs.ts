@@ -27,7 +27,6 @@ export function* updateJobs(view: View): Iterable<RunningJob> {
       ...(job.Problem !== undefined && { Problem: job.Problem }),
       // The new version's deployment is a step of this job, so the list does not show it apart.
       includes: hasDeployed ? currentDeployment(view, Stack)?.ID : undefined,
-      method: "stack.cancel",
       ...cancellation(Stack, job),
     };
   }

@@ -22,7 +22,6 @@ function listedMove(volumes: readonly Volume[]): Omit<RunningJob, "ID"> {
     ...(Stack && { Stack }),
     ...moveProgress(moves[0]!),
     Cancel: { Effect: "the data stays where it is" },
-    method: Stack ? "stack.cancel-move" : "volume.cancel",
     end(context) {
       for (const id of new Set(moves.map(({ ID }) => ID))) {
         endMove(context, { id, result: { Problem: CANCELLED } });

@@ -229,7 +229,7 @@ Deno.test("a waiting move can be cancelled, and never starts", async () => {
   const { clock, lead, volume, call, names, begun, finish } = await manyMoves();
   const stop = lead();
   const name = names[8]!;
-  await call("volume.cancel" as "volume.moved", { name } as never);
+  await call("job.cancel", { name, of: "volume", kinds: ["move"] });
   finish();
   for (let turn = 0; turn < 100; turn++) await clock.advance(1_000);
   assert.deepEqual(volume(name)?.Places.map(({ NodeID }) => NodeID), ["node1"]);
