@@ -94,18 +94,18 @@ export async function logIn(login: SshLogin): Promise<number> {
     ...(port === undefined ? [] : ["-p", `${port}`]),
     ...["--", host, ...command],
   ];
-  // Ignore Ctrl-C in this process and let ssh handle it. The terminal sends the signal to both.
-  const ignore = onInterrupt(() => {});
+  const child = new Deno.Command("ssh", {
+    args,
+    stdin: "inherit",
+    stdout: "inherit",
+    stderr: "inherit",
+  }).spawn();
+  // Only a terminal signals ssh too. This process waits for ssh, which restores that terminal.
+  const stopListening = onInterrupt(() => child.kill("SIGTERM"));
   try {
-    const { code } = await new Deno.Command("ssh", {
-      args,
-      stdin: "inherit",
-      stdout: "inherit",
-      stderr: "inherit",
-    }).spawn().status;
-    return code;
+    return (await child.status).code;
   } finally {
-    ignore();
+    stopListening();
   }
 }
 

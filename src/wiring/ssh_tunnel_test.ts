@@ -27,3 +27,26 @@ Deno.exit(0);`;
     await Deno.remove(folder, { recursive: true });
   }
 });
+
+Deno.test("a signal that reaches only fleet ends its login too", async () => {
+  const folder = await Deno.makeTempDir();
+  try {
+    // The fake ssh signals its parent as a script would, once that has begun to wait.
+    const ssh = `#!/bin/sh
+until [ -e "${folder}/waits" ]; do :; done
+kill -INT $PPID
+exec sleep 20
+`;
+    await Deno.writeTextFile(`${folder}/ssh`, ssh, { mode: 0o755 });
+    const script = `const { logIn } = await import("${import.meta.resolve("./ssh_tunnel.ts")}");
+const ended = logIn({ host: "far", command: [] });
+Deno.writeTextFileSync("${folder}/waits", "");
+console.log(String(await ended));`;
+    const { stdout } = await capture([Deno.execPath(), "eval", "--quiet", script], {
+      env: { PATH: `${folder}:${Deno.env.get("PATH")}` },
+    });
+    assert.equal(stdout, "143\n");
+  } finally {
+    await Deno.remove(folder, { recursive: true });
+  }
+});
