@@ -1,5 +1,7 @@
 import { FleetError } from "@/src/base/errors.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { hasSchedule } from "@/src/model/services/schedule_labels.ts";
+import { isStopped } from "@/src/model/services/stopped.ts";
 import { isImageReference } from "@/src/model/images/image_reference.ts";
 import { STACK_LABEL } from "@/src/core/stack/naming.ts";
 import { writtenSources } from "@/src/model/data/task_data.ts";
@@ -37,6 +39,7 @@ export const verb: Verb<UpdateFlags> = {
   async run(context, [reference = ""], flags) {
     checkFlags(flags);
     const service = await getService(context, reference);
+    if (flags.force) checkMayRun(service.Spec);
     if (flags.rollback) {
       await putService(context, service, service.Spec, { query: { rollback: "previous" } });
     } else {
@@ -79,6 +82,15 @@ export const verb: Verb<UpdateFlags> = {
     });
   },
 };
+
+/** `--force` runs a scheduled service now, so it must not report success for a stopped one. */
+function checkMayRun(spec: ServiceSpec): void {
+  if (!hasSchedule(spec) || !isStopped(spec)) return;
+  throw new FleetError(
+    "conflict",
+    `${spec.Name} is stopped, and so cannot run now: run "fleet start ${spec.Name}" first`,
+  );
+}
 
 /**
  * Returns the `--…-rm` flags that match nothing in the service, in the form the user typed them.

@@ -127,9 +127,10 @@ export function restartsField(
 
 /**
  * True if the update starts a new run of the job. If either the old or the new spec has a schedule,
- * only a forced update starts a run.
+ * only a forced update starts a run. A stopped job starts none.
  */
 function startsRun(before: ServiceSpec, spec: ServiceSpec): boolean {
+  if (isStopped(spec)) return false;
   return forcings(before) !== forcings(spec) || !(workingSchedule(spec) ?? workingSchedule(before));
 }
 

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { TestCluster } from "@/tests/support/test_cluster.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { forced } from "@/src/model/services/service.ts";
 import { resumedSpec, stoppedSpec } from "@/src/model/services/stopped.ts";
 
 const TASK = { ContainerSpec: { Image: "app:1" } };
@@ -84,6 +85,9 @@ Deno.test("a stop ends the run of a scheduled job, and skips its runs until the 
     assert.equal(wanted().length, 1);
     update(cluster, (spec) => stoppedSpec(spec)!);
     await cluster.advance(3_600_000);
+    assert.deepEqual([runs(), wanted()], [["replaced", "skipped"], []]);
+    update(cluster, forced);
+    cluster.settle();
     assert.deepEqual([runs(), wanted()], [["replaced", "skipped"], []]);
     update(cluster, (spec) => resumedSpec(spec)!);
     cluster.settle();
