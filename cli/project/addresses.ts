@@ -16,6 +16,8 @@ import type { Served, Sighting } from "@/src/features/domains/model/served.ts";
 import type { ListedFloating } from "@/src/features/floating/model/floating.ts";
 import { floatingAddressFor } from "@/src/features/floating/model/held.ts";
 import { listFloating } from "../floating/listed.ts";
+import { withCause } from "@/src/base/errors.ts";
+import { NotConvergedError } from "../exit_codes.ts";
 import type { VerbContext } from "../verb.ts";
 import { hasLocalMesh } from "@/src/model/ports/node_mesh.ts";
 import { AGAIN, poll } from "../poll.ts";
@@ -27,6 +29,7 @@ const MAX_PER_SERVICE = 8;
 const PORT_WAIT_MS = 3_000;
 const PROXY_WAIT_MS = 30_000;
 const POLL_MS = 250;
+const SLOW_POLL_MS = 1_000;
 const UNCHECKED: Sighting = { State: "unchecked" };
 
 type Context = Pick<VerbContext, "client" | "env">;
@@ -112,7 +115,57 @@ export async function untilServed(
   await Promise.all(open.map(({ ID }) => look(context, ID, false)));
 }
 
+/**
+ * Waits until the programs of a stack listen on the ports to which their domains lead.
+ * @param keys the services to wait for; all if it is empty
+ * @throws NotConvergedError if the judge gives a service up, or the time is over
+ */
+export async function untilPortsOpen(
+  context: Context & Pick<VerbContext, "warn">,
+  stack: string,
+  { keys, timeoutMs }: { readonly keys: readonly string[]; readonly timeoutMs: number },
+): Promise<void> {
+  const { client, env } = context;
+  const query = { filters: filtersText([], stackFilter(stack)) };
+  const [services, domains] = await Promise.all([
+    client.get<ApiService[]>("/services", { query }),
+    client.get<ListedDomain[]>("/fleet/domains"),
+  ]);
+  const awaited = services
+    .filter(({ ID }) => domains.some(({ ServiceID }) => ServiceID === ID))
+    .filter(({ Spec }) => keys.length === 0 || keys.includes(Spec.Name!.slice(stack.length + 1)));
+  const beganMs = env.now();
+  for (const service of awaited) await untilPortOpens(context, service, { beganMs, timeoutMs });
+}
+
+async function untilPortOpens(
+  { client, env, warn }: Context & Pick<VerbContext, "warn">,
+  { ID, Spec: { Name } }: ApiService,
+  { beganMs, timeoutMs }: { readonly beganMs: number; readonly timeoutMs: number },
+): Promise<void> {
+  let hasTold = false;
+  const everyMs = () => hasTold ? SLOW_POLL_MS : POLL_MS;
+  await poll(env, { everyMs }, async () => {
+    const { Shut } = await servedNow(client, ID) ?? {};
+    if (!Shut) return;
+    if (Shut.Failure) throw new NotConvergedError(`${Name} ${Shut.Failure}`);
+    const waitedMs = env.now() - beganMs;
+    if (waitedMs >= timeoutMs) {
+      throw new NotConvergedError(withCause(`${Shut.Domain} is not served`, Shut.Why));
+    }
+    if (waitedMs >= PORT_WAIT_MS && !hasTold) {
+      hasTold = true;
+      warn(withCause(`Waiting for ${Shut.Domain}`, Shut.Why));
+    }
+    return AGAIN;
+  });
+}
+
 /** Undefined if the manager cannot tell, as when the service is gone. */
+const servedNow = (client: Context["client"], id: string): Promise<Served | undefined> =>
+  client.get<Served>(`/fleet/services/${segment(id)}/served`)
+    .catch((error: unknown) => error instanceof ApiError ? undefined : Promise.reject(error));
+
 function look(
   { client, env }: Context,
   id: string,
@@ -120,8 +173,7 @@ function look(
 ): Promise<Served | undefined> {
   const beganMs = env.now();
   return poll(env, { everyMs: POLL_MS }, async () => {
-    const served = await client.get<Served>(`/fleet/services/${segment(id)}/served`)
-      .catch((error: unknown) => error instanceof ApiError ? undefined : Promise.reject(error));
+    const served = await servedNow(client, id);
     if (!served || !waits) return served;
     const limitMs = served.Domains.some(({ IsNew }) => IsNew)
       ? PROXY_WAIT_MS

@@ -1,5 +1,5 @@
 /** `fleet up`: deploys the project in the current folder as `docker compose up` would. */
-import { parseDuration } from "@/src/base/duration.ts";
+import { NS_PER_MS, parseDuration } from "@/src/base/duration.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { choice } from "../spec/values.ts";
 import { deployFiles, type DeployFlags, imageCheck } from "../stack/deploy.ts";
@@ -8,11 +8,12 @@ import {
   readUncheckedInput,
   type StackInput,
 } from "@/src/features/stacks/read/client/stack_input.ts";
+import { DEFAULT_TIMEOUT_MS } from "@/src/features/stacks/records/model/stack.ts";
 import type { ReadStack } from "@/src/features/stacks/read/client/read_compose.ts";
 import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { followWithMembers, isOwner } from "../compose/members.ts";
-import { addressLines } from "./addresses.ts";
+import { addressLines, untilPortsOpen } from "./addresses.ts";
 import { addProjectFlags, composeFlags } from "./project_flags.ts";
 import { providing } from "./providers.ts";
 import { type Selection, unknownService } from "@/src/features/stacks/request/request.model.ts";
@@ -120,8 +121,13 @@ export async function up(
     followWithMembers(context, deployment, { ...how, quiet: given.quiet });
   const allFlags = { ...(specs.some(isOwner) && { follow }), ...flags, ...orphans };
   const code = await deployFiles(context, input, allFlags, { selection });
-  if (code || given.dryRun || given.quiet) return code;
+  if (code || given.dryRun) return code;
   const hasWaited = flags.until === "healthy";
+  if (hasWaited) {
+    const timeoutMs = given.waitTimeout ? given.waitTimeout / NS_PER_MS : DEFAULT_TIMEOUT_MS;
+    await untilPortsOpen(context, stack, { keys: services, timeoutMs });
+  }
+  if (given.quiet) return code;
   for (const line of await addressLines(context, stack, hasWaited)) context.print(line);
 }
 

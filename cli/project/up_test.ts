@@ -132,3 +132,41 @@ Deno.test("an unchanged up says one line, and only doctor names missing health c
     "work_db, work_web have no health check, so fleet knows only that they run",
   ]);
 });
+
+Deno.test("a plain up succeeds only once the port of a domain is open", async () => {
+  const files = {
+    "compose.yaml": "services: {db: {image: x}, web: {image: x, x-domains: [a.lan:81]}}",
+  };
+  const Shut = { Domain: "a.lan", Why: "nothing listens on port 81" };
+  const withPort = async (args: string, shutAt: (look: number) => object | false) => {
+    let looks = 0;
+    await using cluster = new CliCluster({
+      answer: ({ path }) =>
+        path.endsWith("/served")
+          ? { Ports: [], Domains: [], Shut: shutAt(looks++) || undefined }
+          : undefined,
+    });
+    const { code, err } = await cluster.fleet(`up ${args}`, { files });
+    return [code, err.split("\n").filter((line) => /port 81|ending/.test(line))];
+  };
+  const waiting = "Waiting for a.lan: nothing listens on port 81";
+  const failure = "error: a.lan is not served: nothing listens on port 81";
+  assert.deepEqual(await withPort("", (look) => look < 3 && Shut), [0, []]);
+  assert.deepEqual(await withPort("", (look) => look < 60 && Shut), [0, [waiting]]);
+  assert.deepEqual(await withPort("-q --wait-timeout 30", () => Shut), [3, [waiting, failure]]);
+  assert.deepEqual(
+    await withPort("", () => ({ ...Shut, Failure: "keeps ending" })),
+    [3, ["error: work_web keeps ending"]],
+  );
+  for (const args of ["-d", "db"]) assert.deepEqual(await withPort(args, () => Shut), [0, []]);
+});
+
+Deno.test("a stopped scheduled job refuses a forced run", async () => {
+  await using cluster = new CliCluster();
+  const job = "{image: x, deploy: {mode: replicated-job, labels: {fleet.schedule: '@daily'}}}";
+  await cluster.fleet("up", { files: { "compose.yaml": `services: {job: ${job}}` } });
+  await cluster.fleet("stop -d work_job");
+  const { code, err } = await cluster.fleet("service update -d --force work_job");
+  assert.match(err, /work_job is stopped, and so cannot run now: run "fleet start work_job"/);
+  assert.equal(code, 1);
+});

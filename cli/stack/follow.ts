@@ -90,7 +90,9 @@ function successLines(record: Deployment, { isPartial, isUnchanged }: Extent): s
   if (isUnchanged) return isPartial ? [] : [unchangedLine(record.Stack)];
   const checked = findingsOf(record).filter(({ Result }) => Result !== "not-checked");
   const lines = findingLines(checked).map((line) => printableLine(line));
-  return isPartial ? lines : [...lines, `Stack ${record.Stack} converged`];
+  // With `--detach`, a start is enough.
+  const outcome = checked.some(({ Result }) => Result === "failed") ? "started" : "converged";
+  return isPartial ? lines : [...lines, `Stack ${record.Stack} ${outcome}`];
 }
 
 /** Empty if the task's node is unreachable or too slow. */

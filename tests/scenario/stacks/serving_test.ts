@@ -186,3 +186,15 @@ Deno.test("the lost machine of a database gets the blame for the crashes of its 
   const outages = findCauses(project.store, Problems, Apps).causes.filter((one) => one.isOutage);
   assert.deepEqual(outages.map(({ Kind }) => Kind), ["node-down"]);
 });
+
+Deno.test("a server that exits with 0 fails its deployment, and has only started for -d", async () => {
+  for (const [Goal, isOk] of [["healthy", false], ["started", true]] as const) {
+    await using world = await StackWorld.start();
+    world.programs["app:1"] = () => ({ ends: 0.1, code: 0 });
+    const File = shop({ image: "app:1", restart: "no", ports: ["8080:80"] });
+    const first = await world.deploy(File, { Goal });
+    assert.equal((await world.follow(first)).ok, isOk);
+    await world.pass(10);
+    assert.match(world.record(first).Reason ?? "", /shop_web: it has ended with exit code 0/);
+  }
+});

@@ -1,4 +1,6 @@
 /** Decides from the nodes' answers which addresses of a service are served. */
+import { judgeService } from "@/src/core/serving/judge.ts";
+import { domainName } from "@/src/model/domains/domain.ts";
 import { nodeName } from "@/src/model/nodes/node.ts";
 import { servedPorts } from "@/src/model/ports/served_ports.ts";
 import type { Service } from "@/src/model/services/service.ts";
@@ -9,7 +11,7 @@ import { isLoopback } from "@/src/model/ports/port_addresses.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import type { View } from "@/src/model/view.ts";
 import { listDomains, type ListedDomain } from "../model/listed_domain.ts";
-import type { Served, Sighting } from "../model/served.ts";
+import type { Served, ShutPort, Sighting } from "../model/served.ts";
 import type { TaskPorts } from "../model/task_ports.ts";
 import { closedPlace } from "@/src/model/ports/public_ports.ts";
 
@@ -47,7 +49,9 @@ export function servedOf(view: View, service: Service, answers: Answers, nowMs: 
       (Protocol || "tcp") === "tcp" && !Count ? TargetPort ?? [] : []
     );
   const Closed = [...view.all("node")].flatMap((node) => closedPlace(view, service, node) ?? []);
+  const Shut = shutPort(view, service, answers, nowMs);
   return {
+    ...(Shut && { Shut }),
     ...(Closed.length > 0 && { Closed }),
     Ports: [...new Set(targets)].map((Target) => ({ Target, ...atPort(service, Target, answers) })),
     Domains: (service.Domains ? listDomains(view, nowMs) : [])
@@ -57,6 +61,22 @@ export function servedOf(view: View, service: Service, answers: Answers, nowMs: 
         ...atDomain(view, service, domain, answers),
       })),
   };
+}
+
+function shutPort(
+  view: View,
+  service: Service,
+  answers: Answers,
+  nowMs: number,
+): ShutPort | undefined {
+  const [shut] = (service.Domains ?? []).filter(({ To }) => To === undefined).flatMap((domain) => {
+    const { Why } = atPort(service, domain.Port, answers);
+    return Why ? { Domain: domainName(domain), Why } : [];
+  });
+  if (!shut) return undefined;
+  const { answer, why } = judgeService(view, service, { nowMs });
+  if (answer === "rests") return undefined;
+  return answer === "fails" ? { ...shut, Failure: why } : shut;
 }
 
 function atPort({ Spec }: Service, port: number, { sockets }: Answers): Sighting {

@@ -24,8 +24,8 @@ function seen(answers: Partial<Answers>, ...proxies: object[]) {
     task: [task("running"), ...proxies],
   });
   const all = { sockets: [OPEN], proxies: new Map(), ...answers };
-  const { Ports, Domains } = servedOf(store, store.get("service", "web")!, all, NOW);
-  return { port: Ports[0]!, domain: Domains[0]! };
+  const { Ports, Domains, Shut } = servedOf(store, store.get("service", "web")!, all, NOW);
+  return { port: Ports[0]!, domain: Domains[0]!, Shut };
 }
 
 Deno.test("a port is served only if the program listens where visitors arrive", () => {
@@ -67,4 +67,12 @@ Deno.test("a proxy whose image no node can pull is explained once", () => {
   ]);
   const { Why } = seen({}, ...refused).domain;
   assert.equal(Why, "the proxy does not start: no answer at port 50001");
+});
+
+Deno.test("the closed port of a domain is named, also while no proxy runs", () => {
+  assert.equal(seen({}).Shut, undefined);
+  assert.equal(seen({ sockets: [undefined] }).Shut, undefined);
+  const { Domain, Why, Failure } = seen({ sockets: [[{ Address: "", Port: 3000 }]] }).Shut!;
+  assert.deepEqual([Domain, Failure], ["a.lan", undefined]);
+  assert.match(Why, /only on 3000/);
 });

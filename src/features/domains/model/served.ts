@@ -9,7 +9,16 @@ export interface Sighting {
   readonly Why?: string;
 }
 
+/** A port of the program that is not open, although a domain leads to it. */
+export interface ShutPort {
+  readonly Domain: string;
+  readonly Why: string;
+  /** What the judge says of the service, once that has failed. Until then, the port may open. */
+  readonly Failure?: string;
+}
+
 export interface Served {
+  readonly Shut?: ShutPort;
   /** The public nodes that keep the service's ports from the internet. */
   readonly Closed?: readonly ClosedPlace[];
   /** The TCP ports of the container that are published one by one. */

@@ -55,23 +55,29 @@ export function assessService(context: Context, before: Progress): Assessment {
   }
   const deployed = { isChanged: before.Changed, minRunMs: before.MinRunMs };
   const judgement = judgeService(view, service, { nowMs, deployed });
-  const state = withReach(judgement);
+  const neededAs = context.needs.get(before.Name) ?? [];
+  const state = withReach(judgement, neededAs);
   const subject: Subject = {
     ...context,
     service,
     state,
     isChanged: before.Changed,
     rollout: before.Changed ? service.UpdateStatus?.State : undefined,
-    neededAs: context.needs.get(before.Name) ?? [],
+    neededAs,
   };
   const complaint = state.failure ?? state.sickness;
   if (complaint && isDispensable(subject)) return warnedAbout(entry, complaint);
   return assessRequired(subject, entry, judgement);
 }
 
-/** A deployment treats a service that visitors cannot reach like one whose health check fails. */
-function withReach({ run, state, why }: Judgement): ServiceState {
-  return state === "unreachable" ? { ...run, isHealthy: false, sickness: `it ${why}` } : run;
+/**
+ * A deployment treats a service that visitors cannot reach like one whose health check fails. That
+ * includes a server that has ended, unless another service waits for just that.
+ */
+function withReach({ run, state, why }: Judgement, neededAs: Subject["neededAs"]): ServiceState {
+  const mustEnd = neededAs.some(({ condition }) => condition === "service_completed_successfully");
+  const isOutOfReach = state === "unreachable" || (state === "ended" && !mustEnd);
+  return isOutOfReach ? { ...run, isHealthy: false, sickness: `it ${why}` } : run;
 }
 
 /**
