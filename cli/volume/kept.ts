@@ -1,5 +1,5 @@
 /** The parts of `fleet volume restore` that only kept trees have: `--to`, and the move back. */
-import { FleetError, kindOf } from "@/src/base/errors.ts";
+import { factsOf, FleetError, kindOf, withCause } from "@/src/base/errors.ts";
 import { printableLine } from "@/src/base/printable.ts";
 import { segment } from "@/src/client/query.ts";
 import { filesText } from "@/src/features/backups/files/model/put_words.ts";
@@ -72,9 +72,11 @@ function download(context: VerbContext, tree: KeptTree, folder: string): Promise
   return downloading(context, async (signal) => {
     const { body } = await context.client.request("GET", path, { query, signal });
     return await context.env.saveArchive(body!, folder, savedName(tree)).catch((cause) => {
-      if (kindOf(cause) !== "unavailable") throw cause;
-      const text = `${tree.ID} has not arrived whole, so nothing of it is saved: try again`;
-      throw new FleetError("unavailable", printableLine(text), { cause });
+      const reason = factsOf(cause)?.isCutOff
+        ? `the connection to ${tree.Node} has ended early: see fleet node ls`
+        : cause;
+      const text = withCause(`nothing of ${tree.ID} is saved`, reason);
+      throw new FleetError(kindOf(cause), printableLine(text), { cause });
     });
   });
 }

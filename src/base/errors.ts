@@ -47,6 +47,8 @@ export interface ErrorFacts {
   readonly lacksRoom?: boolean;
   /** The volumes and folders in which the target of a move has files of its own. */
   readonly dataInTheWay?: readonly string[];
+  /** An archive has ended before its end mark, without a reason. */
+  readonly isCutOff?: boolean;
   /** A check could not read its snapshot. */
   readonly isUnread?: boolean;
   /** The volumes and folders in which a backup could not read files, as `MissingPart`s. */

@@ -6,7 +6,8 @@
 // @ts-types="./exodus_bytes.d.ts"
 import { isomorphicDecode, isomorphicEncode } from "@exodus/bytes/encoding-lite.js";
 import { concatBytes } from "./concat_bytes.ts";
-import { FleetError } from "./errors.ts";
+import { FleetError, messageOf } from "./errors.ts";
+import { printableLine } from "./printable.ts";
 
 export interface TarHeader {
   /** Relative, without a slash at its end. */
@@ -32,6 +33,8 @@ const MAX_PAX_BYTES = 1024 * 1024;
 const FLAGS = { file: "0", link: "2", folder: "5" } as const;
 /** The flag of an entry that has long or large values for the next entry. */
 const PAX_FLAG = "x";
+/** The pax key with which a failed archive says why it ends. */
+const FAILURE_KEY = "FLEET.failure";
 /** The offset and the length of each field in a header. */
 const FIELDS = {
   path: [0, 100],
@@ -59,29 +62,49 @@ const broken = (): FleetError =>
   new FleetError(
     "unavailable",
     "the download has ended early: try again, and if that fails too, run fleet volume check",
+    { facts: { isCutOff: true } },
   );
 
-/** The archive gets its end only after the last item, so a reader notices every failure. */
+/**
+ * The archive gets its end only after the last item, so a reader notices every failure. A failure
+ * between two items also leaves its reason in the archive, because a cut stream carries none.
+ */
 export async function* writeTar(
   items: AsyncIterable<TarItem> | Iterable<TarItem>,
 ): AsyncGenerator<Uint8Array> {
-  for await (const item of items) {
-    yield headerOf(item);
-    let written = 0;
-    for await (const bytes of item.body) {
-      written += bytes.length;
-      if (written > item.size) throw broken();
-      if (bytes.length > 0) yield bytes;
+  let isInItem = false;
+  try {
+    for await (const item of items) {
+      isInItem = true;
+      yield* entryOf(item);
+      isInItem = false;
     }
-    if (written < item.size) throw broken();
-    if (paddingOf(written) > 0) yield new Uint8Array(paddingOf(written));
+  } catch (error) {
+    if (!isInItem) yield paxEntry({ [FAILURE_KEY]: toTarPath(messageOf(error)) });
+    throw error;
   }
   yield new Uint8Array(2 * BLOCK);
+}
+
+async function* entryOf(item: TarItem): AsyncGenerator<Uint8Array> {
+  yield headerOf(item);
+  let written = 0;
+  for await (const bytes of item.body) {
+    written += bytes.length;
+    if (written > item.size) throw broken();
+    if (bytes.length > 0) yield bytes;
+  }
+  if (written < item.size) throw broken();
+  if (paddingOf(written) > 0) yield new Uint8Array(paddingOf(written));
 }
 
 /** A pax entry with the exact values, and then the classic header with the values that fit. */
 function headerOf({ path, type, size, mode, uid, gid, mtime, target }: TarHeader): Uint8Array {
   const values = { path, size, uid, gid, mtime, ...(target !== undefined && { linkpath: target }) };
+  return concatBytes([paxEntry(values), blockOf({ ...values, mode, flag: FLAGS[type] })]);
+}
+
+function paxEntry(values: Readonly<Record<string, string | number>>): Uint8Array {
   const pax = isomorphicEncode(
     Object.entries(values).map(([key, value]) => paxRecord(key, value)).join(""),
   );
@@ -89,7 +112,6 @@ function headerOf({ path, type, size, mode, uid, gid, mtime, target }: TarHeader
     blockOf({ path: "pax", size: pax.length, flag: PAX_FLAG }),
     pax,
     new Uint8Array(paddingOf(pax.length)),
-    blockOf({ ...values, mode, flag: FLAGS[type] }),
   ]);
 }
 
@@ -138,6 +160,8 @@ export async function* readTar(source: AsyncIterable<Uint8Array>): AsyncGenerato
       if (flag === PAX_FLAG) {
         if (size > MAX_PAX_BYTES) throw broken();
         pax = parsePax(isomorphicDecode(await input.exactly(size)));
+        const failure = pax.get(FAILURE_KEY);
+        if (failure) throw new FleetError("unavailable", printableLine(fromTarPath(failure)));
       } else {
         const header = parseHeader(block, pax);
         pax = new Map();

@@ -43,6 +43,8 @@ function world(notes: Partial<NodeTree> = { reason: "moved" }) {
     Trees = Trees.filter(({ name }) => !texts("ids").includes(idOf(name)));
     return texts("ids");
   };
+  /** What the node does after an archive's first file. */
+  const download = { afterFile: () => {} };
   const archive = ({ searchParams }: URL) => {
     calls.push(`archive ${searchParams.get("name")} ${searchParams.get("isLeft")}`);
     const file = {
@@ -54,7 +56,10 @@ function world(notes: Partial<NodeTree> = { reason: "moved" }) {
       gid: 0,
       mtime: 0,
     } as const;
-    const body = writeTar([{ ...file, body: [new Uint8Array(1)] }]);
+    const body = writeTar((function* () {
+      yield { ...file, body: [new Uint8Array(1)] };
+      download.afterFile();
+    })());
     return { status: 200, contentType: "application/octet-stream", body };
   };
   const exchange = ({ path }: ExchangeRequest) => {
@@ -112,7 +117,7 @@ function world(notes: Partial<NodeTree> = { reason: "moved" }) {
       tx.update("volume", { ...tx.get("volume", name)!, Places: [HOME, newer] });
     });
   const left = () => Trees.map(({ name }) => idOf(name));
-  return { fleet, send, setPlace, write, store, left, leaveBehind, calls };
+  return { fleet, send, setPlace, write, store, left, leaveBehind, calls, download };
 }
 
 /** A request for these entries, none of which a person has named. */
@@ -190,6 +195,16 @@ Deno.test("data that its service has left behind is listed once, and pruned only
   assert.deepEqual(store.get("volume", "db")!.Places.map(({ NodeID }) => NodeID), ["node2"]);
 });
 
+Deno.test("the schedules of a volume outlast the prune of the data that a reset has left", async () => {
+  const { fleet, write, store } = world();
+  const CopyPlan = { Count: 2, EveryMs: 60_000, TakeOverMs: 0 };
+  const Places = [{ NodeID: "node1", UsedAt: LEFT_AT, Dismissed: true }];
+  write((tx) => tx.update("volume", { ...tx.get("volume", "db")!, Places, CopyPlan }));
+  assert.equal((await fleet(["prune", "-y", `db@${LEFT_AT}`])).code, 0);
+  assert.deepEqual(store.get("volume", "db")?.Places, []);
+  assert.deepEqual(store.get("volume", "db")?.CopyPlan, CopyPlan);
+});
+
 Deno.test("a prune spares left-behind data that tasks use again when it is confirmed", async () => {
   const { fleet, leaveBehind, setPlace, calls } = world();
   leaveBehind("db");
@@ -227,6 +242,47 @@ Deno.test("left-behind data comes back by a move to the node of its tasks", asyn
   assert.match(err, /^The data that was left behind in db moves from h1 to h2,/);
   assert.match((await fleet(["restore", `db@${LEFT_AT}`])).err, /add --yes to confirm/);
   assert.deepEqual([code, store.get("volume", "db")!.Move], [0, undefined]);
+});
+
+Deno.test("left-behind data does not come back under older images than have written it", async () => {
+  const { fleet, leaveBehind, write } = world();
+  leaveBehind("db");
+  const ran = (Number: number, Image: string, Time: string) =>
+    write((tx) =>
+      tx.create("version", {
+        ID: `shop.${Number}`,
+        Stack: "shop",
+        Number,
+        Time,
+        Parts: { Services: [{ Name: "db", Image, Platforms: [] }], Files: [] },
+        Author: "ann",
+        File: "",
+        Warnings: [],
+        Output: "",
+      } as never)
+    );
+  write((tx) => {
+    const volume = tx.get("volume", "db")!;
+    const home = { ...HOME, Users: [{ ...HOME.Users[0]!, Stack: "shop" }] };
+    tx.update("volume", { ...volume, Places: [home, volume.Places[1]!] });
+  });
+  const plan = () => fleet(["restore", "--dry-run", `db@${LEFT_AT}`]);
+  ran(1, "db:1", "2026-11-01T00:00:00.000Z");
+  ran(2, "db:2", AT);
+  ran(3, "db:3", "2026-11-21T00:00:00.000Z");
+  assert.equal((await plan()).code, 0);
+  ran(4, "db:1", "2026-11-22T00:00:00.000Z");
+  const { code, err } = await plan();
+  assert.equal(code, 1);
+  assert.match(err, /version 2 of shop has written .* fleet stack rollback --to 2 shop first/);
+});
+
+Deno.test("a failed --to names the node's reason", async () => {
+  const { fleet, download } = world();
+  download.afterFile = () => assert.fail("größe cannot be read: check its disk");
+  const { code, err } = await fleet(["restore", "--to", "/out", DB]);
+  assert.equal(err, `error: nothing of ${DB} is saved; größe cannot be read: check its disk\n`);
+  assert.equal(code, 1);
 });
 
 Deno.test("--to saves one node's tree, and checks all ids first", async () => {

@@ -68,7 +68,7 @@ interface Methods {
   /** Changes nothing. It puts the download of a kept tree into the audit log. */
   "volume.download": { args: { name: string }; result: null };
   /** Records that a node no longer has a volume. */
-  "volume.forget": { args: { name: string; nodeId: string }; result: null };
+  "volume.forget": { args: { name: string; nodeId: string; isOldData?: boolean }; result: null };
   /**
    * Starts moving a volume's data. `from` is needed only if several nodes hold data for the volume.
    */

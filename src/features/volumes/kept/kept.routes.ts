@@ -104,7 +104,7 @@ async function deleteLeftVolume(
   if (!now || now.NeededBy) return false;
   const { Name: name, NodeID: nodeId } = tree;
   await callNode(nodeLink(backend), nodeId, DATA_CALLS["volume-remove"], { name }, { signal });
-  await backend.call("volume.forget", { name, nodeId }, signal);
+  await backend.call("volume.forget", { name, nodeId, isOldData: true }, signal);
   return true;
 }
 

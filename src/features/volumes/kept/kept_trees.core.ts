@@ -10,6 +10,7 @@ import { isReady } from "@/src/core/data/location/reach.ts";
 import { nameOfNode, nameOfPlace } from "@/src/core/data/waits/phrases.ts";
 import { isFormerFolder } from "@/src/features/stacks/data/model/former_folders.ts";
 import type { Volume, VolumePlace } from "@/src/model/data/volume.ts";
+import { abandonedVersionAt } from "@/src/model/stacks/abandoned_version.ts";
 import type { View } from "@/src/model/view.ts";
 import { boundVolumes } from "../inventory/core/aliases.ts";
 import { lossOf, tasksWith } from "../inventory/core/volume_users.ts";
@@ -87,8 +88,10 @@ function commonFields(view: View, name: string, time: string, reason: KeptReason
   };
 }
 
-/** @throws FleetError invalid if only a person can choose the node */
-export function planMoveBack(view: View, { Name, Node, NodeID }: KeptTree): MoveBack {
+/** @throws FleetError invalid if only a person can choose the node; conflict for an older app */
+export function planMoveBack(view: View, tree: KeptTree): MoveBack {
+  const { Name, Node, NodeID } = tree;
+  checkWriter(view, tree);
   const toId = nodeOfTasks(view, view.get("volume", Name)!, NodeID);
   if (toId === undefined) {
     const command = `fleet volume move --from ${shellWord(Node)} ${shellWord(Name)} NODE`;
@@ -96,6 +99,21 @@ export function planMoveBack(view: View, { Name, Node, NodeID }: KeptTree): Move
   }
   const others = companions(view, Name, NodeID).filter((other) => other !== Name);
   return { Names: [Name, ...others], From: Node, To: nameOfNode(view, toId) };
+}
+
+/** An app can migrate the data of its earlier versions, but may damage that of a later one. */
+function checkWriter(view: View, { ID, Name, NodeID }: KeptTree): void {
+  const leftTime = ID.slice(Name.length + 1);
+  const { Users = [] } = placeOn(view.get("volume", Name)!, NodeID)!;
+  for (const app of new Set(Users.flatMap(({ Stack }) => Stack ?? []))) {
+    const version = abandonedVersionAt(view, app, leftTime);
+    if (version === undefined) continue;
+    const rollback = `fleet stack rollback --to ${version} ${shellWord(app)}`;
+    throw new FleetError(
+      "conflict",
+      `version ${version} of ${app} has written this data, and older images run now: run ${rollback} first, or save the files with --to FOLDER`,
+    );
+  }
 }
 
 /** The node to which the slots have gone from `fromId`, or another one if that is lost. */

@@ -50,7 +50,8 @@ export async function chooseParents(
       distance(folder, a) - distance(folder, b)
     );
     const clones = await canClone(group, choices[0]!, signal);
-    const bytes = clones ? 0 : await diskUsage(group.map((volume) => volume.folder), "/", signal);
+    const folders = group.map((volume) => volume.folder);
+    const bytes = clones ? 0 : await diskUsage(folders, "/", signal) ?? 0;
     const rooms = await measureRooms(choices, { dataDisk, bytes, takenByDisk, earlier }, signal);
     const chosen = rooms.find((room) => room.needed <= room.free);
     if (!chosen) throw await noRoom(ownFolder, group, rooms[0]!, dataDisk);

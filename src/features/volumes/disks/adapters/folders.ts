@@ -123,20 +123,19 @@ export async function sizeOf(folder: string, signal: AbortSignal): Promise<numbe
   try {
     const { isDirectory } = await Deno.lstat(folder);
     // du runs in the folder. Otherwise it would skip all data whose path has a work folder in it.
-    const bytes = await diskUsage([isDirectory ? "." : folder], isDirectory ? folder : "/", signal);
-    return bytes > 0 ? bytes : undefined;
+    return await diskUsage([isDirectory ? "." : folder], isDirectory ? folder : "/", signal);
   } catch {
     return undefined;
   }
 }
 
-/** The room that these paths take together, without work folders; 0 if it is unknown. */
+/** The room that these paths take together, without work folders; undefined if it is unknown. */
 export async function diskUsage(
   paths: readonly string[],
   cwd: string,
   signal: AbortSignal,
-): Promise<number> {
-  const measure = async (patterns: readonly string[]): Promise<number> => {
+): Promise<number | undefined> {
+  const measure = async (patterns: readonly string[]): Promise<number | undefined> => {
     const args = [
       "-sc",
       "-B1",
@@ -146,11 +145,12 @@ export async function diskUsage(
     ];
     const du = await new MeasuredCommand("du", { args, cwd, stderr: "null", signal }).output();
     // The code 1 only says that some files could not be read. The last line has the total.
-    if (du.code > 1) return 0;
-    return parseInt(new TextDecoder().decode(du.stdout).trim().split("\n").at(-1)!) || 0;
+    const total = parseInt(new TextDecoder().decode(du.stdout).trim().split("\n").at(-1)!);
+    const isKnown = du.success ? total >= 0 : du.code === 1 && total > 0;
+    return isKnown ? total : undefined;
   };
   const bytes = await measure(WORK_PATTERNS);
-  if (bytes !== 0 || signal.aborted) return bytes;
+  if (bytes || signal.aborted) return bytes;
   // Try again without the patterns: they can match one of the given paths, and they make the `du`
   // of the Rust coreutils crash at a name that is not UTF-8.
   return await measure([]);

@@ -28,16 +28,19 @@ export function runningUsers(view: View, nodeId: string): Map<string, Task[]> {
   return users;
 }
 
-/** Records that a person has removed the data from this node. */
+/**
+ * Records that a person has removed the data from this node. The volume's schedules end with its
+ * last data, unless that was old data: they are then meant for the data that its tasks get next.
+ */
 export function forgetVolume(
   { tx }: ControlContext,
-  { name, nodeId }: ControlArgs<"volume.forget">,
+  { name, nodeId, isOldData }: ControlArgs<"volume.forget">,
 ): null {
   if (!isFolder(name)) releaseKeptContainers(tx, name, nodeId);
   const volume = tx.get("volume", name);
   if (!volume) return null;
-  const isOnOtherNodes = volume.Places.length > 1;
-  saveVolume(tx, withoutPlace(isOnOtherNodes ? volume : withoutPlans(volume), nodeId));
+  const keepsPlans = isOldData || volume.Places.length > 1;
+  saveVolume(tx, withoutPlace(keepsPlans ? volume : withoutPlans(volume), nodeId));
   return null;
 }
 

@@ -108,7 +108,6 @@ function checkedArchive(
   items: AsyncIterable<TarItem>,
   check: () => unknown,
 ): AsyncIterable<Uint8Array> {
-  // Once the archive has begun, no reason for a failure reaches the person.
   requireProgram("tar");
   return writeTar((async function* () {
     yield* items;

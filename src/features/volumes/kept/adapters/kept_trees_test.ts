@@ -84,6 +84,17 @@ Deno.test("a whole tree has no size while one of its disks is missing", async ()
   assert.deepEqual(Trees.map(({ bytes }) => bytes !== undefined), [false, true]);
 });
 
+Deno.test("a tree has no size if du fails", async () => {
+  await using node = await newNode(`
+    mkdir -p aside/db@${AT}/data ../bin; seq 9999 >aside/db@${AT}/data/rows
+    ln -s /bin/false ../bin/du`);
+  const path = Deno.env.get("PATH")!;
+  Deno.env.set("PATH", `${node.root}/engine/bin:${path}`);
+  const { Trees } = await node.kept.list({ measure: "size" }, signal)
+    .finally(() => Deno.env.set("PATH", path));
+  assert.deepEqual(Trees.map(({ bytes }) => bytes), [undefined]);
+});
+
 Deno.test("a download joins the pieces of several disks, with odd names and links", async () => {
   await using node = await newNode(`
     mkdir -p ../top/mount ../top/.fleet-work-1 ../inner ../deep; cd ../top

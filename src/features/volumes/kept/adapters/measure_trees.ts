@@ -21,9 +21,8 @@ export async function withSizes(
     const pieces = Object.values(tree.pieces ?? { "": tree.path });
     // The missing piece of a whole tree can be on a disk that is not mounted now.
     if (!tree.facts.isPartial && !pieces.every(isReachable)) continue;
-    let bytes = 0;
-    for (const piece of pieces) bytes += await sizeOf(piece, limit) ?? 0;
-    if (!limit.aborted) sizes.set(tree, bytes);
+    const bytes = await sizeOfAll(pieces.filter(isReachable), limit);
+    if (bytes !== undefined) sizes.set(tree, bytes);
   }
   const ownSizes = await ownSizesOfCopies(ownFolder, trees, limit);
   return trees.map((tree) => {
@@ -32,6 +31,20 @@ export async function withSizes(
     const sharedBytes = bytes - (ownSizes.get(tree.path) ?? bytes);
     return { ...tree.facts, bytes, ...(sharedBytes > 0 && { sharedBytes }) };
   });
+}
+
+/** Undefined if one of the pieces cannot be measured. */
+async function sizeOfAll(
+  pieces: readonly string[],
+  limit: AbortSignal,
+): Promise<number | undefined> {
+  let total = 0;
+  for (const piece of pieces) {
+    const bytes = await sizeOf(piece, limit);
+    if (bytes === undefined) return undefined;
+    total += bytes;
+  }
+  return total;
 }
 
 /**
