@@ -24,6 +24,7 @@ import type { SightFeature } from "../model/access/sight.ts";
 import type { TokenFeature } from "../api/access/identify.ts";
 import type { GuardingFeature } from "../model/domains/file_spec.ts";
 import type { ChoosingFeature } from "../model/ports/exposure.ts";
+import type { MarkingFeature } from "../model/stacks/clone.ts";
 
 /** What a feature adds to the kernel. `src/wiring/features.ts` lists the features. */
 export interface Feature<Own extends object = object>
@@ -34,6 +35,7 @@ export interface Feature<Own extends object = object>
     OrchestratorFeature,
     HomeFeature,
     ChoosingFeature,
+    MarkingFeature,
     GuardingFeature,
     StuckMoveFeature,
     StandbyFeature,

@@ -44,6 +44,7 @@ import { watchFiles } from "./project_files/leader/stale_files.ts";
 import { judgeApps } from "./status/core/verdicts.ts";
 import { riskProblems } from "./status/core/problems.ts";
 import { statusRoutes } from "./status/status.routes.ts";
+import { checkSeal } from "@/src/core/stack/seal/check_seal.ts";
 import { STACK_LABEL } from "@/src/core/stack/naming.ts";
 import { standbyProblems } from "./standby/core/standby_problems.ts";
 import { StandbyNodes } from "./standby/leader/prepare_nodes.ts";
@@ -92,9 +93,12 @@ export const stacks: Feature<Pick<Host, "engine" | "tasks">> = {
   changesOf: { service: serviceChanges },
   // Records a person's direct change of a deployed service.
   afterEdit: noteEdit,
-  // These two keep a service's guards and proxy variables for the next deployment, when its spec
-  // is about to be stored or removed.
-  settle: updateCarryovers,
+  // These two run when a service's spec is about to be stored or removed. They keep its guards and
+  // proxy variables for the next deployment. No spec of a clone is stored without its seal.
+  settle(context, spec, id) {
+    checkSeal(context.tx, spec, id);
+    return updateCarryovers(context, spec, id);
+  },
   beforeRemoval: carryOverRemoved,
   protectFileSpec,
   // A cluster that is restored from a backup gives up the deployments that await their verdict.
@@ -117,6 +121,7 @@ export const stacks: Feature<Pick<Host, "engine" | "tasks">> = {
   // The node on which a person has put a stack. Its ports answer at that node's public address.
   chosenNode: (view, name) => view.get("stack", name)?.Chosen,
   reach: chosenReach,
+  cloneMark: (view, name) => view.get("stack", name)?.Clone,
   // These three serve the moves that the leader starts for drains and returns.
   stuckMove: (view, name) => view.get("stack", name)?.StuckMove,
   storeStuckMove,

@@ -2,6 +2,10 @@
 import { STACKS_FOLDER } from "../containers/bind_settings.ts";
 import { cleanPath, isFolder, isInside } from "../data/data_names.ts";
 import { bool, type Infer, list, obj, opt, str } from "../json.ts";
+import type { NetworkSpec } from "../networks/network.ts";
+import type { StoredFeature } from "../objects.ts";
+import type { TaskSpec } from "../services/service_spec.ts";
+import type { View } from "../view.ts";
 
 export const CloneMark = obj({
   /** The name of the original. That stack may have been removed. */
@@ -12,6 +16,8 @@ export const CloneMark = obj({
   Backup: opt(str),
   /** The original's volumes and folders of which the clone has a copy, by their names there. */
   Copied: list(str),
+  /** The services that the clone leaves out, by their keys in the compose file. */
+  Without: opt(list(str)),
   /** Set if the owner has opened the clone's way out. */
   IsOpen: opt(bool),
   /** Set if the clone only exists to prove a backup. It has no address, and no list shows it. */
@@ -21,6 +27,19 @@ export type CloneMark = Infer<typeof CloneMark>;
 
 /** A clone's mark with the name of its stack. */
 export type Clone = CloneMark & { readonly Name: string };
+
+/** The feature that stores the marks. */
+export interface MarkingFeature extends StoredFeature {
+  cloneMark?(view: View, stack: string): CloneMark | undefined;
+}
+
+/** Undefined if the stack is no clone. */
+export function cloneOf(view: View, stack: string | undefined): Clone | undefined {
+  if (!stack) return undefined;
+  const features = view.features as readonly MarkingFeature[];
+  const mark = features.find(({ cloneMark }) => cloneMark)?.cloneMark?.(view, stack);
+  return mark && { ...mark, Name: stack };
+}
 
 /** The folder that has all folders of the clone, on each node. */
 export const folderOfClone = (name: string): string => `${STACKS_FOLDER}/${name}`;
@@ -45,3 +64,22 @@ export function isCopied({ Copied }: Pick<Clone, "Copied">, source: string): boo
   const name = isFolder(source) ? cleanPath(source) : source;
   return Copied.some((copied) => name === copied || isInside(name, copied));
 }
+
+/** Container label of a clone's services: `sealed`, or `open` if the clone has a way out. */
+export const CLONE_LABEL = "io.fleet.clone";
+/** Network label: its containers can only answer, and reach nothing outside it, not even the host. */
+export const SEALED_LABEL = "io.fleet.sealed";
+
+export const isOfClone = (task: TaskSpec | undefined): boolean =>
+  task?.ContainerSpec?.Labels?.[CLONE_LABEL] !== undefined;
+
+/** Whether the task's container stays off the mesh's network, which leads outside. */
+export const isSealedTask = (task: TaskSpec | undefined): boolean =>
+  task?.ContainerSpec?.Labels?.[CLONE_LABEL] === "sealed";
+
+export const isSealedNetwork = ({ Labels, Internal }: NetworkSpec): boolean =>
+  Internal === true && Labels?.[SEALED_LABEL] !== undefined;
+
+/** The host name of a clone whose original has a domain. */
+export const hostOfClone = (name: string): string =>
+  `${name.toLowerCase().replaceAll("_", "-")}.lan`;

@@ -21,6 +21,7 @@ import { FirstNodes } from "../../placement/core/first_nodes.ts";
 import { withMachines } from "../../placement/core/machine_ties.ts";
 import { withAvoided } from "../../placement/taken_ports.model.ts";
 import { plannedFile } from "./planned_files.ts";
+import { type Asked, maybeSealed } from "./sealed_draft.ts";
 import { selected } from "./selection.ts";
 import {
   type FilesPlan,
@@ -85,9 +86,15 @@ interface DraftOptions {
 export function draftPlan(view: View, input: PlanInput, { nowMs, mark }: DraftOptions): Draft {
   const { stack, request, parsed, base } = input;
   const isAble = canRunProject(view, input, nowMs);
-  const paths = placePaths(view, stack, parsed, { Folder: request.Folder, base, isAble });
-  const asInFile = desiredStack(stack, paths.file);
-  const filesPlan = planFiles(view, input, asInFile, paths, mark);
+  const placed = placePaths(view, stack, parsed, { Folder: request.Folder, base, isAble });
+  const asked = maybeSealed(view, request, {
+    objects: desiredStack(stack, placed.file),
+    paths: placed,
+    // Undefined only for a request without a folder, which may not take over other stacks' files.
+    contents: request.Folder && (request.Folder.Contents ?? {}),
+  });
+  const { objects: asInFile, paths } = asked;
+  const filesPlan = planFiles(view, input, asked, mark);
   const { files } = filesPlan;
   const observed = observe(view, input, files);
 
@@ -150,12 +157,9 @@ function canRunProject(view: View, input: PlanInput, nowMs: number): (node: Node
 function planFiles(
   view: View,
   { stack, request, person, rollbackTo }: PlanInput,
-  asInFile: DesiredStack,
-  paths: PlacedPaths,
+  { objects: asInFile, paths, contents }: Asked,
   mark: string,
 ): FilesPlan {
-  // Undefined only for a request without a folder, which may not take over other stacks' files.
-  const contents = request.Folder && (request.Folder.Contents ?? {});
   const options = { stack, person, from: rollbackTo, contents };
   const plan = withoutReplacedSecrets(view, {
     files: [...asInFile.files.map((file) => plannedFile(view, file, options)), ...paths.packed],
