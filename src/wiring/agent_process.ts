@@ -3,7 +3,7 @@ import { exists } from "../adapters/host/maybe_file.ts";
 import { ensureShutdownOrder } from "../adapters/host/shutdown_order.ts";
 import { isSetIdForbidden, SET_ID_FORBIDDEN } from "../adapters/host/set_id_bits.ts";
 import { maybeUpdateUnit } from "../adapters/upgrade/old_files/unit.ts";
-import { isShuttingDown } from "../adapters/host/machine_state.ts";
+import { isPoweringOff, isShuttingDown } from "../adapters/host/machine_state.ts";
 import type { ServiceManager } from "../adapters/host/service_manager.ts";
 import { MAX_SHUTDOWN_MS } from "../roles/agent/shutdown.ts";
 import type { Local } from "./node_parts.ts";
@@ -74,10 +74,10 @@ export async function prepareEnd(
 ): Promise<void> {
   // The question can take longer than the unit allows for a stop.
   await serviceManager.extendTimeout(MAX_SHUTDOWN_MS);
-  if (!await isShuttingDown(mayBeService() ? realSystemctl : undefined)) {
-    return await local.prepareStop?.("agent");
-  }
+  const systemctl = mayBeService() ? realSystemctl : undefined;
+  if (!await isShuttingDown(systemctl)) return await local.prepareStop?.("agent");
+  const staysOff = await isPoweringOff(systemctl);
   logger.log("info", "the machine shuts down");
   await serviceManager.extendTimeout(MAX_SHUTDOWN_MS + END_MARGIN_MS);
-  await local.prepareStop?.("shutdown");
+  await local.prepareStop?.("shutdown", staysOff);
 }

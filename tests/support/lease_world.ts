@@ -49,6 +49,7 @@ export class LeaseWorld {
   aheadMs = 0;
   bootId = "first";
   readonly #random = new SeededRandom(1);
+  #onHeartbeat = (_nodeId: string) => {};
   #term: AbortController | undefined;
 
   constructor(count: number, TakeOverMs: number) {
@@ -153,7 +154,8 @@ export class LeaseWorld {
     });
     const machineAnswers = ({ address }: MachineProbe) =>
       Promise.resolve(this.#reachesLeader(address));
-    new Failovers(work, { random: this.#random, machineAnswers }).start(signal);
+    const onHeartbeat = (listener: (nodeId: string) => void) => this.#onHeartbeat = listener;
+    new Failovers(work, { random: this.#random, machineAnswers, onHeartbeat }).start(signal);
   }
 
   loseLeader(): void {
@@ -181,7 +183,11 @@ export class LeaseWorld {
       random: this.#random,
       logger,
       // Without a leader, the session is half-open for a while.
-      ping: async () => this.#hasSession(nodeId) || await sleep(time, 4_000).then(() => false),
+      ping: async () => {
+        if (!this.#hasSession(nodeId)) return await sleep(time, 4_000).then(() => false);
+        this.#onHeartbeat(nodeId);
+        return true;
+      },
       tasks: () => worker.tasks(),
       watchdog: {
         isArmed: () => machine.deadlines.length > 0,

@@ -16,23 +16,32 @@ import { placeOn } from "../data/location/places.ts";
 import type { Transaction } from "../store/transaction.ts";
 import { outlastsManagers } from "../data/failover/lease_terms.ts";
 
+export interface Announcement {
+  readonly stop?: NodeStop;
+  readonly staysOff?: boolean;
+}
+
+export const isStored = (node: Node | undefined, { stop, staysOff }: Announcement): boolean =>
+  node?.Stopping === stop && node?.StaysOff === staysOff;
+
 /**
- * Stores what the node has announced, or with `undefined`, that it is in service again. The stops
+ * Stores what the node has announced, or without a `stop`, that it is in service again. The stops
  * of the data change in the same transaction. So they are stored before the node gets its answer,
  * and they end before a returning node gets its tasks.
  */
 export function recordNodeStop(
   tx: Transaction,
   nodeId: string,
-  stop: NodeStop | undefined,
+  announced: Announcement,
   nowMs: number,
 ): void {
   const found = tx.get("node", nodeId);
-  if (!found || found.Stopping === stop) return;
+  if (!found || isStored(found, announced)) return;
+  const { stop, staysOff } = announced;
   const copied = [...tx.all("volume")].filter(({ Copies }) => Copies?.length);
   if (stop && copied.length === 0) return;
-  const { Stopping: _, ...node } = found;
-  tx.update("node", stop ? { ...node, Stopping: stop } : node);
+  const { Stopping: _stop, StaysOff: _off, ...node } = found;
+  tx.update("node", stop ? { ...node, Stopping: stop, ...(staysOff && { StaysOff: true }) } : node);
   for (const volume of copied) {
     const next = withPlannedStops(tx, volume, nowMs);
     if (next !== volume) tx.update("volume", next);

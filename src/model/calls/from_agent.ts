@@ -30,7 +30,7 @@ const Hello = obj({
   stop: opt(NodeStop),
   isAfterPowerCut: opt(bool),
 });
-const Stopping = obj({ stop: NodeStop });
+const Stopping = obj({ stop: NodeStop, staysOff: opt(bool) });
 const Applied = obj({ sequence: int });
 
 /**
@@ -65,7 +65,7 @@ export function decodeFromAgent(raw: unknown, skip?: (error: FleetError) => void
     case "away":
       return { type };
     case "stopping":
-      return { type, stop: decode(Stopping, raw, "stopping").stop };
+      return { type, ...decode(Stopping, raw, "stopping") };
     case "applied":
       return { type, sequence: decode(Applied, raw, "applied").sequence };
     case "hello": {

@@ -17,10 +17,10 @@ export const StandbyTimes = obj({
 export type StandbyTimes = Infer<typeof StandbyTimes>;
 
 /**
- * The waiting time is half of the 90 s in which an app runs again after a power cut. The other half
- * is for noticing the loss, putting the copy in place, and starting the services.
+ * The waiting time is the shortest one whose lease outlasts a cable that is out for 15 s
+ * (`core/data/failover/lease.ts`).
  */
-export const DEFAULT_STANDBY: StandbyTimes = { EveryMs: 60_000, TakeOverMs: 45_000 };
+export const DEFAULT_STANDBY: StandbyTimes = { EveryMs: 60_000, TakeOverMs: 33_000 };
 
 /** With a shorter interval, even the copies of small data would run nonstop. */
 const MIN_EVERY_MS = 10_000;

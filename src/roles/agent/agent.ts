@@ -78,6 +78,7 @@ export class Agent {
       leasedData: () => leases?.data ?? [],
       isWitness: () => leases?.isWitness ?? false,
       onPlannedStop: () => leases?.dismissWatchdog(),
+      giveUpLease: () => leases?.endWithAgent(),
     });
     this.#assignments = new CurrentAssignments(options, { worker, reporter, order, leases });
     this.#sessions = new Sessions(options, {
@@ -230,9 +231,9 @@ export class Agent {
   }
 
   /** Announces that the agent ends, and makes a shutdown's last copy. Call `stop` afterwards. */
-  prepareStop(stop: NodeStop): Promise<void> {
+  prepareStop(stop: NodeStop, staysOff = false): Promise<void> {
     this.#powerCuts?.noteEnd();
-    return this.#announcer.run(stop);
+    return this.#announcer.run(stop, staysOff);
   }
 
   /** Closes the session and stops the background loops; containers keep running. */

@@ -54,6 +54,7 @@ export class HeldLease {
   #renewal: Renewal = { atMs: -Infinity, over: [] };
   #isRenewing = false;
   #wasOver = false;
+  #endsWithAgent = false;
   #cancelTick: () => void = () => {};
 
   constructor(parts: Parts) {
@@ -105,6 +106,15 @@ export class HeldLease {
     this.#tick();
   }
 
+  /**
+   * Leaves no renewal to the next agent, which then needs the leader before it starts a task. So a
+   * copy may take over as soon as a `poweroff` has ended, even if the machine stays on after all.
+   */
+  endWithAgent(): void {
+    this.#endsWithAgent = true;
+    this.#storeRenewal(undefined);
+  }
+
   /** Returns why these terms could not be renewed after a loss of the managers, if so. */
   async problemOf(terms: LeaseTerms): Promise<string | undefined> {
     const answers = await Promise.allSettled(this.#ask(terms));
@@ -140,16 +150,20 @@ export class HeldLease {
   }
 
   #keep(renewal: Renewal): void {
-    const { storage, clock, uptimeMs, bootId } = this.#parts;
+    const { clock, uptimeMs, bootId } = this.#parts;
     const { atMs, over } = this.#renewal = renewal;
     const at = { uptimeMs: atMs, wallMs: clock.now() - (uptimeMs() - atMs) };
+    if (!this.#endsWithAgent) this.#storeRenewal(JSON.stringify({ at, bootId: bootId(), over }));
+    this.#parts.onRenewal(atMs);
+  }
+
+  #storeRenewal(text: string | undefined): void {
     try {
-      storage.write("renewal", JSON.stringify({ at, bootId: bootId(), over }));
+      this.#parts.storage.write("renewal", text);
     } catch (error) {
-      // The next agent process then finds an older renewal, which is safe.
+      // The next agent process then finds an older renewal.
       this.#parts.logger.log("debug", "a renewal was not stored", { error: messageOf(error) });
     }
-    this.#parts.onRenewal(atMs);
   }
 
   #age(): void {

@@ -104,6 +104,11 @@ export class NodeLeases {
     this.#parts.watchdog?.setDeadlines([]);
   }
 
+  /** Call it before the node announces that it stays off. */
+  endWithAgent(): void {
+    this.#held.endWithAgent();
+  }
+
   #deadlines(): Deadline[] {
     if (!this.#held.terms) return [];
     return this.#parts.tasks().flatMap(({ task, status }) => {

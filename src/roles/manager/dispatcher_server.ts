@@ -7,7 +7,12 @@ import type { Meter } from "../../base/meter.ts";
 import type { Random } from "../../base/random.ts";
 import { Semaphore } from "../../base/semaphore.ts";
 import { ensureIngress } from "../../core/control/networks.ts";
-import { answerToStop, recordNodeStop } from "../../core/control/announced_stops.ts";
+import {
+  type Announcement,
+  answerToStop,
+  isStored,
+  recordNodeStop,
+} from "../../core/control/announced_stops.ts";
 import {
   powerCuts,
   stopsAfterOutage,
@@ -38,7 +43,6 @@ import { NewerNodes, type NewerNodesOptions } from "./newer_nodes.ts";
 import { withDifferences } from "../../core/dispatcher/newer_state.ts";
 import type { Writer } from "./writer.ts";
 import { assignedTables, type Part } from "../../core/dispatcher/assignments.ts";
-import type { NodeStop } from "../../model/data/planned_stop.ts";
 import { SlowBoots } from "./slow_boots.ts";
 
 /** Maximum number of changes in one transaction; the same as in SwarmKit. */
@@ -267,7 +271,7 @@ export class DispatcherServer implements LeaderWork {
           ...keepTasks(view, session.nodeId),
           ...this.#sessions.open(view, hello, this.#now()),
         ]);
-        await this.#recordStop(session.nodeId, message.stop);
+        await this.#recordStop(session.nodeId, message);
         if (founder) await this.#foundMesh();
         this.#drains.reset(session.nodeId);
         session.begin();
@@ -284,7 +288,7 @@ export class DispatcherServer implements LeaderWork {
         return;
       case "stopping":
         if (this.#connected.get(session.nodeId) !== session) return;
-        await this.#recordStop(session.nodeId, message.stop);
+        await this.#recordStop(session.nodeId, message);
         session.answerStop(answerToStop(store, session.nodeId));
         return;
       case "away":
@@ -326,12 +330,12 @@ export class DispatcherServer implements LeaderWork {
     }
   }
 
-  /** Stores the stop that a node announces. `undefined` ends it. */
-  async #recordStop(nodeId: string, stop: NodeStop | undefined): Promise<void> {
+  /** Stores the stop that a node announces. A message without one ends it. */
+  async #recordStop(nodeId: string, announced: Announcement): Promise<void> {
     const { store, writer, clock } = this.#options;
-    if (store.get("node", nodeId)?.Stopping === stop) return;
+    if (isStored(store.get("node", nodeId), announced)) return;
     await this.#writeLimit.run(() =>
-      writer.write((tx) => recordNodeStop(tx, nodeId, stop, clock.now()), this.#group?.signal)
+      writer.write((tx) => recordNodeStop(tx, nodeId, announced, clock.now()), this.#group?.signal)
     );
   }
 

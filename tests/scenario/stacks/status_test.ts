@@ -141,13 +141,13 @@ Deno.test("the loss is a limit until the next copy is due, and then it grows", a
     shop.copy(ageMs);
     const Loss = { CopyAt: shop.ago(ageMs), UpToMs: 90_000 };
     assert.deepEqual(shop.app.IfMachineDies, [
-      { Machine: "n1", Kind: "fails-over", To: ["n2"], AfterMs: 90_000, Loss },
+      { Machine: "n1", Kind: "fails-over", To: ["n2"], AfterMs: 75_000, Loss },
     ]);
   }
-  assert.equal(shop.outlook, "runs on n2 after 90 s, loses up to 90 s");
+  assert.equal(shop.outlook, "runs on n2 after 75 s, loses up to 90 s");
   assert(!shop.app.HasUnprotectedData);
   shop.copy(10.5 * MINUTE_MS);
-  assert.equal(shop.outlook, "runs on n2 after 90 s, loses 11 min or more: its copy is late");
+  assert.equal(shop.outlook, "runs on n2 after 75 s, loses 11 min or more: its copy is late");
 });
 
 Deno.test("costly copies raise the loss, and status and doctor name what helps", async () => {
@@ -158,11 +158,11 @@ Deno.test("costly copies raise the loss, and status and doctor name what helps",
     );
   const cheap = { TookMs: 10_000, AgeMs: 8_000, FrozenMs: 1_000, WorkMs: 4_000 };
   shop.copy(0, [cheap, cheap]);
-  assert.equal(shop.outlook, "runs on n2 after 90 s, loses up to 90 s");
+  assert.equal(shop.outlook, "runs on n2 after 75 s, loses up to 90 s");
   assert.deepEqual([stretchWords(shop.app), warnings()], [undefined, []]);
 
   shop.copy(3 * MINUTE_MS, [{ ...cheap, FrozenMs: 6_000 }, cheap]);
-  assert.equal(shop.outlook, "runs on n2 after 90 s, loses up to 4 min");
+  assert.equal(shop.outlook, "runs on n2 after 75 s, loses up to 4 min");
   assert.match(stretchWords(shop.app)!.text, /pauses the app for 6 s, .* 3 min apart.* XFS.* WAL/);
   assert.deepEqual(warnings(), ["notice copy-interval"]);
 

@@ -22,7 +22,7 @@ Deno.test("a standby is ready once one node has the copy and the images, under a
     Node: "n2",
     CopiedAt: timeText(cluster.nowMs),
     EveryMs: 60_000,
-    Failover: { Kind: "automatic", AfterMs: 45_000 },
+    Failover: { Kind: "automatic", AfterMs: 33_000 },
   });
   assert.deepEqual(cluster.sets(), ["/srv/files s_db"]);
   assert.deepEqual([...cluster.images], ["n2 x:1"]);

@@ -131,7 +131,7 @@ Deno.test("a folder that is labelled after the decision for a failover is not re
     },
   });
   const leading = new AbortController();
-  new Failovers(work, { random: new SeededRandom(1) }).start(leading.signal);
+  new Failovers(work, { random: new SeededRandom(1), onHeartbeat() {} }).start(leading.signal);
   await clock.advance(20_000);
   leading.abort();
   assert.deepEqual(replaced, ["s_db"]);

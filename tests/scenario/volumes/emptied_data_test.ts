@@ -101,7 +101,7 @@ Deno.test("an automatic failover first asks the node, whose last copy may have n
       perform: (method, args) => Promise.resolve(cluster.perform(method, args)),
     });
     const running = new AbortController();
-    new Failovers(work, { random: new SeededRandom(1) }).start(running.signal);
+    new Failovers(work, { random: new SeededRandom(1), onHeartbeat() {} }).start(running.signal);
     for (let i = 0; i < 3; i++) await cluster.clock.advance(5_000);
     running.abort();
     assert.ok(cluster.store.get("volume", "s_db")!.Places.some(({ FromCopy }) => FromCopy));

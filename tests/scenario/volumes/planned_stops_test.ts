@@ -3,9 +3,9 @@ import assert from "node:assert/strict";
 import { copiedSets } from "@/src/core/data/failover/copied_sets.ts";
 import { copyOutlook } from "@/src/features/stacks/status/core/copy_outlook.ts";
 import { dataNote } from "@/src/core/data/waits/data_flaws.ts";
-import type { NodeStop } from "@/src/model/data/planned_stop.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { stoppedSpec } from "@/src/model/services/stopped.ts";
+import { DEFAULT_STANDBY } from "@/src/model/stacks/standby.ts";
 import { contains } from "../../sim/control/data/history.ts";
 import type { Machine } from "../../sim/control/data/machine.ts";
 import { update } from "../../sim/control/data/service_commands.ts";
@@ -27,7 +27,7 @@ class Cluster extends Machines {
     await cluster.form();
     await world.passWhile(world.call("service.create", { spec: DB }));
     await cluster.pass(15_000);
-    const plan = { Count: 2, EveryMs: MINUTE, TakeOverMs: 45_000 };
+    const plan = { Count: 2, ...DEFAULT_STANDBY };
     await world.passWhile(world.call("volume.update", { name: "data", plan }));
     await cluster.pass(25_000);
     cluster.home = cluster.runsOn!;
@@ -70,8 +70,8 @@ class Cluster extends Machines {
     );
   }
 
-  async shutDown(stop: NodeStop = "shutdown"): Promise<void> {
-    await this.world.passWhile(this.home.node!.prepareStop(stop));
+  async shutDown(how: "poweroff" | "reboot" = "poweroff"): Promise<void> {
+    await this.world.passWhile(this.home.node!.prepareStop("shutdown", how === "poweroff"));
     await this.cutPower();
   }
 
@@ -100,10 +100,47 @@ function test(name: string, body: (cluster: Cluster) => Promise<void>): void {
   });
 }
 
-test("after a shutdown, the last copy takes over with every write", async (c) => {
+test("after a poweroff, the last copy takes over at once, with every write", async (c) => {
   await c.shutDown();
   assert.equal(c.outlook.loss.UpToMs, 0);
-  await c.pass(90_000);
+  await c.pass(8_000);
+  c.assertLosslessFailover();
+});
+
+test("after a cancelled shutdown, a node that is cut off leaves its task to the copy", async (c) => {
+  await c.shutDown();
+  c.home.hasPower = true;
+  c.home.troubles.delete("agent");
+  c.home.node!.connected = false;
+  c.home.node!.start();
+  for (let second = 0; second < 60; second++) {
+    await c.pass(1_000);
+    assert.deepEqual(c.home.executor.running(), []);
+  }
+  c.assertLosslessFailover();
+});
+
+test("after a power cut, the copy runs within 36 s", async (c) => {
+  await c.cutPower();
+  await c.pass(28_000);
+  assert.equal(c.runsOn?.name, undefined);
+  await c.pass(8_000);
+  assert.match(c.message, /of later changes are lost/);
+  assert(c.runsOn);
+});
+
+test("a cable that is out for 15 s stops nothing", async (c) => {
+  const [container] = c.home.executor.running();
+  c.home.node!.connected = false;
+  await c.pass(15_000);
+  c.home.node!.connected = true;
+  await c.pass(MINUTE);
+  assert.deepEqual(c.home.executor.running(), [container]);
+});
+
+test("a reboot that never ends fails over with every write", async (c) => {
+  await c.shutDown("reboot");
+  await c.pass(MINUTE);
   c.assertLosslessFailover();
 });
 
@@ -116,7 +153,7 @@ test("the last copy of a shutdown outlasts a change of leader", async (c) => {
 
 test("machines that shut down together wait for the last copy", async (c) => {
   const shutDown = async (machine: Machine) => {
-    await machine.node!.prepareStop("shutdown");
+    await machine.node!.prepareStop("shutdown", true);
     machine.hasPower = false;
     machine.troubles.add("agent");
     machine.node!.stop(true);
@@ -131,8 +168,8 @@ test("machines that shut down together wait for the last copy", async (c) => {
 });
 
 test("a machine that is back in time continues, and a later power cut fails over", async (c) => {
-  await c.shutDown();
-  await c.pass(20_000);
+  await c.shutDown("reboot");
+  await c.pass(40_000);
   c.powerOn();
   await c.pass(20_000);
   assert.equal(c.runsOn?.name, c.home.name);

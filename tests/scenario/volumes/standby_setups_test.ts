@@ -195,11 +195,11 @@ Deno.test("under Swarm's rules, only the services with data are promised the sta
       (spec) => ({ ...spec, Labels: { ...spec.Labels, [RULES_LABEL]: "swarm" } }),
     );
   followSwarm("s_db");
-  assert.equal(text(), "If its machine is lost for 45 s, it starts on n2 by itself");
+  assert.equal(text(), "If its machine is lost for 33 s, it starts on n2 by itself");
   followSwarm("s_web");
   assert.equal(
     text(),
-    "If its machine is lost for 45 s, it starts on n2 by itself; " +
+    "If its machine is lost for 33 s, it starts on n2 by itself; " +
       "services without data may start on another machine",
   );
 });

@@ -14,6 +14,12 @@ export const MIN_FAILOVER_MS = 30_000;
 const KILL_MS = 3_000;
 /** The longest time that tasks get between the request to stop and the kill. */
 const MAX_GRACE_MS = 60_000;
+const MIN_GRACE_MS = 3_000;
+/**
+ * A lease of this age outlasts a cable that is out for 15 s. The node needs the rest to give up its
+ * dead connection, and to open another. A short lease takes this time from the tasks' grace.
+ */
+const LOOSE_CABLE_MS = 27_000;
 const MAX_RENEWAL_MS = 30_000;
 
 /**
@@ -34,8 +40,9 @@ export const killAfterMs = (failoverMs: number): number => failoverMs - KILL_MS;
 
 /** The age of the last renewal at which the lease is over, and the node asks the tasks to stop. */
 function stopAfterMs(failoverMs: number): number {
-  const graceMs = Math.min(failoverMs / 3, MAX_GRACE_MS);
-  return killAfterMs(failoverMs) - graceMs;
+  const killMs = killAfterMs(failoverMs);
+  const graceMs = Math.min(failoverMs / 3, MAX_GRACE_MS, killMs - LOOSE_CABLE_MS);
+  return killMs - Math.max(graceMs, MIN_GRACE_MS);
 }
 
 /** A node renews ten times or more within the shortest time to a failover (`TakeOverMs`). */
@@ -81,12 +88,12 @@ export function renewed(
 
 /**
  * For how long a lease was provably not renewed.
- * @param downMs for how long the leader has not heard the node
+ * @param silentMs for how long the leader has not heard the node
  * @param quietMs for each witness, for how long it has not supported a renewal; 0 if unknown
  */
-export function unrenewedMs(downMs: number, quietMs: readonly number[]): number {
+export function unrenewedMs(silentMs: number, quietMs: readonly number[]): number {
   const longestFirst = quietMs.toSorted((a, b) => b - a);
   const neededWitnesses = witnessesToFailOver(quietMs.length);
   const enoughWereQuietMs = longestFirst[neededWitnesses - 1] ?? 0;
-  return Math.min(downMs, enoughWereQuietMs);
+  return Math.min(silentMs, enoughWereQuietMs);
 }

@@ -29,7 +29,7 @@ Deno.test("a lease is over before the tasks are killed, and they are killed in t
     const overAt = (ms: number) =>
       aged({ atMs: 0, over: [] }, [{ Name: "data", TakeOverMs }], ms).over.length > 0;
     assert(killAfterMs(TakeOverMs) < TakeOverMs);
-    assert(overAt(killAfterMs(TakeOverMs) - 10_000) && !overAt(TakeOverMs / 2));
+    assert(overAt(killAfterMs(TakeOverMs) - 3_000) && !overAt(TakeOverMs / 2));
   }));
 });
 

@@ -30,6 +30,16 @@ export function leasedMs(view: View, { names, from, plan }: CopiedSet): number |
   return times.includes(undefined) ? undefined : Math.max(plan.TakeOverMs, ...times as number[]);
 }
 
+/**
+ * Whether the set's node has gone down in a `poweroff`, and has given up its lease for it. Only the
+ * leader revives that lease, so tasks that have stopped cannot start there unnoticed.
+ */
+export function hasPoweredOff(view: View, set: CopiedSet): boolean {
+  const node = view.get("node", set.from);
+  const isOff = node?.Status.State === "down" && node.StaysOff === true;
+  return isOff && leasedMs(view, set) !== undefined;
+}
+
 /** Whether the node itself has said that it runs no tasks any more. */
 export const hasSignedOff = (node: Node): boolean => node.Away === true || hasLeft(node);
 

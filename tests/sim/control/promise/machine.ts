@@ -265,7 +265,7 @@ export class Machine {
     if (!this.hasPower) return;
     this.world.trace(`${this.name} shuts down`);
     const programs = this.executor.running().map((taskId) => this.executor.programs.get(taskId)!);
-    await this.node.prepareStop("shutdown");
+    await this.node.prepareStop("shutdown", true);
     await this.losePower();
     for (const program of programs) program.exit = { code: 143, interrupted: true };
   }

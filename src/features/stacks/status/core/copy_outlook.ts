@@ -15,7 +15,7 @@ import { differingManager } from "@/src/model/upgrade/gate.ts";
 export interface CopyOutlook {
   readonly nodeId: string;
   readonly loss: Loss;
-  /** How long the node must be down before the failover; `never` if a person must start it. */
+  /** How long the node must be silent before the failover; `never` if a person must start it. */
   readonly waitMs: number | "never";
   /** False if the node lacks something that an app with a standby needs. */
   readonly canRunApps: boolean;

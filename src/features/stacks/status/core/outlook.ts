@@ -29,7 +29,7 @@ export interface Death {
   readonly deadId: string;
   /** What is left of the managers. `one-of-two` can go on alone, if a person says so. */
   readonly managers: "majority" | "one-of-two" | "no-majority" | "only-manager" | "only-machine";
-  /** How long the leader takes to notice the death, and to start a task. */
+  /** How long the leader takes to notice the death. */
   readonly noticeMs: number;
   /** The other nodes that take new tasks, sorted by name. */
   readonly survivors: readonly Node[];
@@ -37,6 +37,13 @@ export interface Death {
   setOf(name: string): CopiedSet | undefined;
   copyOf(set: CopiedSet): CopyOutlook | undefined;
 }
+
+/** From the leader's decision to a started container, if its image is there. */
+const START_MS = 15_000;
+
+/** Until a task runs elsewhere. A lease runs out while the leader has yet to notice the death. */
+const afterMs = ({ noticeMs }: Death, leaseMs = 0): number =>
+  Math.max(noticeMs, leaseMs) + START_MS;
 
 const WORST_FIRST: readonly Fate["Kind"][] = [
   "starts-empty",
@@ -144,7 +151,7 @@ function fatesWithoutData(death: Death, tasks: readonly Task[]): Fate[] {
     ? [together]
     : tasks.map((task) => startOn(death, [task], death.survivors));
   return starts.map((start) =>
-    "To" in start ? { Kind: "moves", ...start, AfterMs: death.noticeMs } : staysDown(start)
+    "To" in start ? { Kind: "moves", ...start, AfterMs: afterMs(death) } : staysDown(start)
   );
 }
 
@@ -173,7 +180,7 @@ function fateWithCopy(death: Death, app: App, task: Task, set: CopiedSet): Fate 
   if ("Kind" in start) return staysDown(start);
   if (!copy.canRunApps) return staysDown({ Kind: "standby-not-ready" });
   if (copy.waitMs !== "never" && death.managers === "majority") {
-    return { Kind: "fails-over", ...start, AfterMs: death.noticeMs + copy.waitMs, Loss: copy.loss };
+    return { Kind: "fails-over", ...start, AfterMs: afterMs(death, copy.waitMs), Loss: copy.loss };
   }
   if (app.kind === "service" && death.managers !== "majority") {
     return staysDown({ Kind: "no-majority" });

@@ -16,9 +16,6 @@ import { copyOutlook } from "./copy_outlook.ts";
 import { type Death, fateOfApp, worstFirst } from "./outlook.ts";
 import { isShutOut } from "@/src/model/upgrade/format.ts";
 
-/** From the moment when a node counts as down to a started container, if its image is there. */
-const START_MS = 15_000;
-
 /** The part of an app that runs on one node. */
 interface Share {
   readonly app: App;
@@ -135,5 +132,5 @@ function managersAfterDeath(
 function noticeMs(view: View): number {
   const periodNs = clusterOf(view)?.Spec.Dispatcher?.HeartbeatPeriod ||
     CLUSTER_DEFAULTS.heartbeatPeriodNs;
-  return MISSED_HEARTBEATS * periodNs / NS_PER_MS + START_MS;
+  return MISSED_HEARTBEATS * periodNs / NS_PER_MS;
 }

@@ -25,6 +25,7 @@ const LIMITS: JobLimits = { attempts: 1, retryMs: 0, stopMs: 0 };
 
 export interface FailoverOptions {
   readonly random: Random;
+  onHeartbeat(listener: (nodeId: string) => void, signal: AbortSignal): void;
   /**
    * Tests whether a machine responds at an address. If absent, a machine counts as lost whenever
    * its node is down.
@@ -42,13 +43,16 @@ export class Failovers {
   readonly #busy = new Set<string>();
   readonly #leases: Leases;
   readonly #lapses: Lapses;
+  readonly #options: FailoverOptions;
+  #cancelLook: () => void = () => {};
   /** By node id, the monotonic time until which a removed node may still be stopping its tasks. */
   readonly #stopsUntil = new Map<string, number>();
 
-  constructor(work: VolumeWork, { random, machineAnswers }: FailoverOptions) {
+  constructor(work: VolumeWork, options: FailoverOptions) {
     this.#work = work;
-    this.#leases = new Leases(work, random);
-    this.#lapses = new Lapses(work, machineAnswers);
+    this.#options = options;
+    this.#leases = new Leases(work, options.random);
+    this.#lapses = new Lapses(work, options.machineAnswers);
   }
 
   start(signal: AbortSignal): void {
@@ -57,25 +61,39 @@ export class Failovers {
       (changes) => this.#onChanges(changes, signal),
       ["volume", "node"],
     );
+    this.#options.onHeartbeat((nodeId) => this.#lapses.noteSign(nodeId), signal);
     let cancel = () => {};
     const poll = () => {
       this.#runUnlessBusy("leases", () => this.#leases.round(signal));
-      this.#runUnlessBusy(
-        "lapses",
-        async () => this.#startDueFailovers(await this.#lapses.measure(signal), signal),
-      );
+      this.#look(signal);
       this.#startAdoptions(signal);
       cancel = clock.after(untilBeat(clock, POLL_MS), poll);
     };
     signal.addEventListener("abort", () => {
       unsubscribe();
       cancel();
+      this.#cancelLook();
     }, { once: true });
     cancel = clock.after(POLL_MS, poll);
   }
 
+  /** Starts the failovers that are due, and looks again if a lease ends before the next poll. */
+  #look(signal: AbortSignal): void {
+    this.#runUnlessBusy("lapses", async () => {
+      this.#startDueFailovers(await this.#lapses.measure(signal), signal);
+      this.#lookAfter(this.#lapses.untilNextLapseMs(), signal);
+    });
+  }
+
+  #lookAfter(ms: number, signal: AbortSignal): void {
+    if (signal.aborted || ms >= POLL_MS) return;
+    this.#cancelLook();
+    this.#cancelLook = this.#work.options.clock.after(Math.ceil(ms), () => this.#look(signal));
+  }
+
   /**
-   * Continues a failover as soon as it is decided, and notes the removal of nodes that still run.
+   * Continues a failover as soon as it is decided, begins one as soon as a machine is switched off, and
+   * notes the removal of nodes that still run.
    */
   #onChanges(changes: readonly Applied[], signal: AbortSignal): void {
     const { clock } = this.#work.options;
@@ -85,7 +103,7 @@ export class Failovers {
     if (isDecided) this.#startAdoptions(signal);
     for (const { op, table, object } of changes) {
       if (table !== "node") continue;
-      this.#lapses.noteChange(object);
+      if (object.Status.State === "down" && object.StaysOff) this.#lookAfter(0, signal);
       if (op !== "remove" || object.Status.State === "down") continue;
       this.#stopsUntil.set(object.ID, clock.monotonic() + REMOVED_MS);
     }

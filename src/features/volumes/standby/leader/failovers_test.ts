@@ -21,7 +21,9 @@ Deno.test("a copy that cannot be put in place is a fault, unless its node is dow
     });
     const fail = () => Promise.reject(new Error("read-only disk"));
     const work = new VolumeWork({ store, clock, logger, ask: fail, perform: fail });
-    new Failovers(work, { random: new SeededRandom(1) }).start(new AbortController().signal);
+    new Failovers(work, { random: new SeededRandom(1), onHeartbeat() {} }).start(
+      new AbortController().signal,
+    );
     await clock.advance(150_000);
     return logger.faults.listed();
   };
@@ -41,7 +43,9 @@ Deno.test("a failover to a node of another version waits for its upgrade", async
   };
   const perform = (method: string) => Promise.resolve(steps.push(method) as never);
   const work = new VolumeWork({ store, clock, logger: silentLogger, ask, perform });
-  new Failovers(work, { random: new SeededRandom(1) }).start(new AbortController().signal);
+  new Failovers(work, { random: new SeededRandom(1), onHeartbeat() {} }).start(
+    new AbortController().signal,
+  );
   await clock.advance(150_000);
   assert.deepEqual(steps, []);
 });

@@ -9,6 +9,7 @@ import { hasSignedOff, leasedMs } from "@/src/core/data/failover/stopped_writers
 import { callNode } from "@/src/model/calls/call_node.ts";
 import type { Lapse, NodeLease } from "@/src/model/data/lease.ts";
 import { LEASE_CALLS } from "@/src/model/calls/lease_calls.ts";
+import { timeMs } from "@/src/model/meta.ts";
 import type { Node } from "@/src/model/nodes/node.ts";
 import type { View } from "@/src/model/view.ts";
 import type { MachineAnswers } from "@/src/roles/manager/lost_agents.ts";
@@ -21,9 +22,9 @@ export class Lapses {
   readonly #work: VolumeWork;
   readonly #machineAnswers: MachineAnswers | undefined;
   /**
-   * Since when this leader has had no sign of each node, in monotonic time, by {@link keyOf}.
-   * `DownSince` is of no use here, because an earlier leader may have renewed the lease since. Each
-   * measurement drops old entries.
+   * Since when this leader has had no sign of each node with a lease, in monotonic time, by
+   * {@link keyOf}. No stored time would do, because an earlier leader may have renewed the lease
+   * since. Each measurement drops old entries.
    */
   #silentSince = new Map<string, number>();
 
@@ -32,13 +33,23 @@ export class Lapses {
     this.#machineAnswers = machineAnswers;
   }
 
-  /** Call this at each change of a node. Its count runs for as long as it is down. */
-  noteChange(node: Node): void {
-    const key = keyOf(node);
-    if (node.Status.State !== "down") this.#silentSince.delete(key);
-    else if (!this.#silentSince.has(key)) {
-      this.#silentSince.set(key, this.#work.options.clock.monotonic());
-    }
+  /** Call this at each heartbeat. The leader renews a lease only by its answer to one. */
+  noteSign(nodeId: string): void {
+    const { store, clock } = this.#work.options;
+    const node = store.get("node", nodeId);
+    if (node?.Lease) this.#silentSince.set(keyOf(node), clock.monotonic());
+  }
+
+  /** The time until the next lease of a node that is down can be over; `Infinity` if none can. */
+  untilNextLapseMs(): number {
+    const { store, clock } = this.#work.options;
+    const times = [...shortestLeases(store)].flatMap(([nodeId, leaseMs]) => {
+      const node = store.get("node", nodeId)!;
+      const sinceMs = this.#silentSince.get(keyOf(node));
+      if (node.Status.State !== "down" || sinceMs === undefined) return [];
+      return sinceMs + leaseMs - clock.monotonic();
+    });
+    return Math.min(...times.filter((ms) => ms > 0));
   }
 
   /** Returns the lapses by node id. Calls must not overlap. */
@@ -46,10 +57,9 @@ export class Lapses {
     const { store, clock } = this.#work.options;
     const leaseMsByNode = shortestLeases(store);
     const holders = [...leaseMsByNode.keys()].map((id) => store.get("node", id)!);
-    const down = holders.filter(({ Status }) => Status.State === "down");
-    // Keep the start of each outage that goes on, and start the count for each new one.
+    // The count of a lease that this leader has not seen before starts now.
     this.#silentSince = new Map(
-      down.map(keyOf).map((key) => [key, this.#silentSince.get(key) ?? clock.monotonic()]),
+      holders.map(keyOf).map((key) => [key, this.#silentSince.get(key) ?? clock.monotonic()]),
     );
     const lapses = new Map<string, Lapse>();
     await Promise.all(holders.map(async (node) => {
@@ -69,7 +79,7 @@ export class Lapses {
     return false;
   }
 
-  /** Undefined while the machine responds, or has been down for less time than its lease lasts. */
+  /** Undefined while the machine responds, or has been silent for less time than its lease lasts. */
   async #lapseOf(node: Node, leaseMs: number, signal: AbortSignal): Promise<Lapse | undefined> {
     const { clock } = this.#work.options;
     // A node that has "signed off" has said that it runs no tasks, so its machine may respond.
@@ -79,8 +89,8 @@ export class Lapses {
       return undefined;
     }
     const beganMs = clock.monotonic();
-    const downMs = beganMs - (this.#silentSince.get(keyOf(node)) ?? beganMs);
-    if (downMs < leaseMs) {
+    const silentMs = beganMs - (this.#silentSince.get(keyOf(node)) ?? beganMs);
+    if (silentMs < leaseMs) {
       await this.#recordDoubt(node, undefined);
       return undefined;
     }
@@ -92,8 +102,10 @@ export class Lapses {
       return Math.max(0, ms - (clock.monotonic() - beganMs));
     }));
     // The time for which neither the leader nor enough witnesses can have renewed the lease.
-    const ms = unrenewedMs(downMs, quietMs);
-    await this.#recordDoubt(node, ms < leaseMs ? "witnesses" : undefined);
+    const ms = unrenewedMs(silentMs, quietMs);
+    // A witness may have renewed the lease until the node went down, which is no reason for doubt.
+    const isOverdue = clock.now() - timeMs(node.DownSince) >= leaseMs;
+    await this.#recordDoubt(node, ms < leaseMs && isOverdue ? "witnesses" : undefined);
     return { leaseId, downSince: node.DownSince ?? "", unrenewedMs: ms };
   }
 
@@ -125,5 +137,5 @@ function shortestLeases(view: View): Map<string, number> {
   return shortestMs;
 }
 
-/** A new lease starts the count again. */
-const keyOf = ({ ID, Lease }: Node) => `${ID} ${Lease?.ID}`;
+/** A new lease starts the count again, and so does its confirmation, which follows a renewal. */
+const keyOf = ({ ID, Lease }: Node) => `${ID} ${Lease?.ID} ${Lease?.Confirmed}`;

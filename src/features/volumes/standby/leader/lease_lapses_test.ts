@@ -8,7 +8,7 @@ import { Lapses } from "./lease_lapses.ts";
 import { FORMAT } from "@/src/model/upgrade/format.ts";
 import { levelsFor } from "@/src/model/upgrade/levels.ts";
 
-Deno.test("a lease lapses from the moment when its node goes down, not from the next poll", async () => {
+Deno.test("a lease lapses from its node's last heartbeat", async () => {
   const clock = new ManualClock();
   const TakeOverMs = 45_000;
   const Witnesses = ["2", "3"].map((NodeID) => ({ NodeID, Addr: "" }));
@@ -34,9 +34,10 @@ Deno.test("a lease lapses from the moment when its node goes down, not from the 
     return (await lapses.measure(new AbortController().signal)).get("1")?.unrenewedMs;
   };
 
-  lapses.noteChange(store.get("node", "1")!);
+  lapses.noteSign("1");
   assert.equal(await measureAfter(4_000), undefined);
-  lapses.noteChange(store.get("node", "1")!);
-  assert.equal(await measureAfter(40_999), undefined);
+  lapses.noteSign("1");
+  assert.equal(await measureAfter(TakeOverMs - 1), undefined);
+  assert.equal(lapses.untilNextLapseMs(), 1);
   assert.equal(await measureAfter(1), TakeOverMs);
 });
