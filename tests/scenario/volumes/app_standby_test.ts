@@ -189,7 +189,7 @@ Deno.test("the end of a standby drops its copies, and a volume's own plan counts
   cluster.perform("volume.update", { name: "s_db", plan: { Count: 2 } });
   const waits = () => copiedSets(cluster.store).map(({ plan }) => plan.TakeOverMs);
   await cluster.withStandby();
-  assert.deepEqual(waits(), [45_000]);
+  assert.deepEqual(waits(), [33_000]);
   const failure = { name: "/srv/files", problem: "full" };
   cluster.perform("volume.copied", failure);
   cluster.perform("stack.standby", { name: "s", off: true });

@@ -24,6 +24,7 @@ const ANSWERS: Readonly<Record<string, (machine: Machine, query: URLSearchParams
   "kept-trees": listKept,
   "moved-expire": expireMovedData,
   "update-image": () => [],
+  "image-origin": () => "served",
   "update-log": () => "cannot start",
   "update-ports": () => ({ Listening: [], Exposed: [] }),
   "volume-drop": dropCopy,
