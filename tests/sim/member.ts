@@ -7,9 +7,7 @@ import type { Message } from "@/src/core/raft/message.ts";
 import { RaftNode } from "@/src/core/raft/node.ts";
 import type { Ready } from "@/src/core/raft/ready.ts";
 import type { ConfChange, ConfState, Entry, RaftId } from "@/src/core/raft/types.ts";
-import type { Abilities } from "@/src/model/cluster/raft_link.ts";
 import { apply, SimDisk } from "./disk.ts";
-import { chance } from "./draw.ts";
 import { encodeCommand, Machine, type Operation, type Output } from "./machine.ts";
 import type { Mutation } from "./mutations.ts";
 import type { Endpoint, SimNetwork } from "./network.ts";
@@ -34,8 +32,6 @@ interface Waiter {
 
 /** Maximum number of messages queued while the process is paused. Further messages are dropped. */
 const MAX_INBOX = 1_000;
-/** In a group with mixed versions, the share of processes that do not understand pauses. */
-const OLD_SHARE = 0.25;
 /** Virtual milliseconds from a start or a closed connection to the exchange of hellos. */
 const CONNECT_MS = 50;
 
@@ -61,14 +57,14 @@ export class SimMember implements Endpoint {
   /** The length of a tick on this machine's clock, in virtual milliseconds. */
   readonly tickMs: number;
   /** For each peer, the latest hello that this process has got. */
-  readonly hellos = new Map<RaftId, Abilities>();
+  readonly #hellos = new Map<RaftId, object>();
   /** For each peer, the virtual time at which this process last read a message from it. */
   readonly heardAt = new Map<RaftId, number>();
   /** The virtual time at which the process last started or continued after a hang. */
   awakeSince = 0;
   readonly #world: Surroundings;
   /** A new object for each process. Both fields are only set in runs with heartbeat pauses. */
-  #hello: Abilities | undefined;
+  #hello: object | undefined;
   #ticker: SimTicker | undefined;
   #node: RaftNode | undefined;
   #storage: MemoryStorage | undefined;
@@ -125,9 +121,6 @@ export class SimMember implements Endpoint {
   get conf(): ConfState {
     return this.#conf;
   }
-  get understandsPauses(): boolean {
-    return this.#hello?.understandsPauses ?? false;
-  }
 
   /** Starts the process from the data on its disk. */
   start(): void {
@@ -150,6 +143,7 @@ export class SimMember implements Endpoint {
       joinedIndex: this.joinedIndex,
       electionTicks: options.electionTicks,
       heartbeatTicks: options.heartbeatTicks,
+      ...(options.heartbeatPauses === "off" && { idleHeartbeats: Infinity }),
       maxInflightMessages: options.maxInflightMessages,
       maxMessageBytes: options.maxMessageBytes,
       maxUncommittedBytes: options.maxUncommittedBytes,
@@ -162,8 +156,7 @@ export class SimMember implements Endpoint {
     if (options.heartbeatPauses === "off") {
       this.#scheduleTick(this.#epoch, random.float() * this.tickMs);
     } else {
-      const isOld = options.heartbeatPauses === "some" && chance(random, OLD_SHARE);
-      this.#hello = { understandsPauses: !isOld };
+      this.#hello = {};
       this.#ticker = new SimTicker(time, this.#node, this, () => this.#pump());
       for (const id of members.keys()) if (id !== this.id) this.#connectSoon(id);
     }
@@ -178,7 +171,7 @@ export class SimMember implements Endpoint {
       if (!this.responsive || !peer?.responsive) return;
       if (network.isCut(this.id, id) || network.isCut(id, this.id)) return;
       for (const [a, b] of [[this, peer], [peer, this]] as const) {
-        a.hellos.delete(b.id);
+        a.#hellos.delete(b.id);
         a.#maybeAdmit(b.id);
         a.#pump();
       }
@@ -189,10 +182,9 @@ export class SimMember implements Endpoint {
   #maybeAdmit(id: RaftId): void {
     const peer = this.#world.members.get(id);
     const hello = peer && peer.#hello;
-    if (!hello || this.hellos.get(id) === hello) return;
-    this.hellos.set(id, hello);
-    // An old version ignores the abilities in a hello, and so never announces a pause.
-    if (this.understandsPauses) this.#input()?.reportConnected(id, hello);
+    if (!hello || this.#hellos.get(id) === hello) return;
+    this.#hellos.set(id, hello);
+    this.#input()?.reportConnected();
   }
 
   /** Returns the core, ready for an input: it has got the ticks that are due. */
@@ -218,7 +210,7 @@ export class SimMember implements Endpoint {
     this.#ticker?.stop();
     this.#ticker = undefined;
     this.#hello = undefined;
-    this.hellos.clear();
+    this.#hellos.clear();
     this.heardAt.clear();
     this.#epoch++;
     this.#writing = false;

@@ -2,7 +2,7 @@ import type { MemoryStorage } from "@/src/core/raft/memory_storage.ts";
 import type { Message } from "@/src/core/raft/message.ts";
 import { RaftNode } from "@/src/core/raft/node.ts";
 import { PAPER_RULES, type Rules } from "@/src/core/raft/rules.ts";
-import type { HardState, RaftId } from "@/src/core/raft/types.ts";
+import type { HardState } from "@/src/core/raft/types.ts";
 
 /** A deliberate bug, in the core's rules or in the code around the core. */
 export interface Mutation {
@@ -46,12 +46,6 @@ class PausesForEver extends RaftNode {
   }
 }
 
-class IgnoresVersions extends RaftNode {
-  override reportConnected(id: RaftId): void {
-    super.reportConnected(id, { understandsPauses: true });
-  }
-}
-
 /** Deliberate bugs. The simulation must detect each of them. */
 export const MUTATIONS: Readonly<Record<string, Mutation>> = {
   "commits entries of earlier terms by counting": rules({ mayCommit: () => true }),
@@ -71,5 +65,4 @@ export const MUTATIONS: Readonly<Record<string, Mutation>> = {
   "acknowledges to the client before the commit": { acknowledgeEarly: true },
   "counts its ticks during its leader's pause": { core: IgnoresPauses },
   "stays in a pause until the next message": { core: PausesForEver },
-  "announces pauses to members that do not understand them": { core: IgnoresVersions },
 };

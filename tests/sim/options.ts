@@ -58,11 +58,8 @@ export interface Options {
   readonly thinkMs: number;
   /** Mean milliseconds for which all clients rest between two bursts of work; 0 for no rests. */
   readonly idleMs: number;
-  /**
-   * The members that understand pauses between heartbeats. With `some`, each start of a process
-   * draws its version anew. With `off`, members exchange no hellos and get their ticks one by one.
-   */
-  readonly heartbeatPauses: "off" | "some" | "all";
+  /** With `off`, no leader pauses, and members exchange no hellos and get their ticks one by one. */
+  readonly heartbeatPauses: "off" | "on";
 }
 
 /** The length of a Raft tick, in virtual milliseconds. */
@@ -124,7 +121,7 @@ function drawIdle(random: Random): Partial<Options> {
     // A pause has less room for skew: a follower's timeout is only 1.5 heartbeat intervals.
     tickSkew: chance(random, 0.5) ? 0 : random.float() * 0.1,
     idleMs: logBetween(random, 5_000, 30_000),
-    heartbeatPauses: chance(random, 0.3) ? "some" : "all",
+    heartbeatPauses: "on",
   };
 }
 

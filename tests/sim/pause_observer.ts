@@ -1,6 +1,6 @@
+import { DEFAULT_IDLE_HEARTBEATS } from "@/src/core/raft/config.ts";
 import type { Message } from "@/src/core/raft/message.ts";
 import type { RaftNode } from "@/src/core/raft/node.ts";
-import { IDLE_HEARTBEATS } from "@/src/core/raft/pause.ts";
 import type { ConfState, RaftId } from "@/src/core/raft/types.ts";
 import type { SimMember } from "./member.ts";
 import { Violation } from "./observer.ts";
@@ -19,7 +19,7 @@ const FOLLOWER_TIMEOUTS = 3;
  */
 const LEADER_TIMEOUTS = 4 + 1 / 3;
 /** Election timeouts for which a healed group is watched: enough for several pauses. */
-const CALM_TIMEOUTS = IDLE_HEARTBEATS / 3 + 5;
+const CALM_TIMEOUTS = DEFAULT_IDLE_HEARTBEATS / 3 + 5;
 
 /** A leader's term and membership, and the virtual time at which they were first seen. */
 interface Lead {
@@ -72,9 +72,6 @@ export class PauseObserver {
       return;
     }
     const leader = this.#members.get(m.from)!;
-    if (!leader.hellos.get(m.to)?.understandsPauses) {
-      throw new Violation(`${m.from} announces a pause, which ${m.to} may not understand`);
-    }
     if (pause?.round === m.round) return;
     this.pauses++;
     this.#pause = { leader: m.from, round: m.round, until: now + this.#timeoutMs(leader) };
@@ -84,10 +81,7 @@ export class PauseObserver {
     if (this.#pause && this.#time.now() < this.#pause.until) this.faultsInPauses++;
   }
 
-  /**
-   * Lets a healed group idle. No member may campaign, and pauses must begin if all members
-   * understand them.
-   */
+  /** Lets a healed group idle. No member may campaign, and pauses must begin. */
   checkCalm(group: readonly SimMember[]): void {
     const begin = this.#time.now();
     const before = this.pauses;
@@ -100,7 +94,7 @@ export class PauseObserver {
     }
     const { voters, learners } = group[0]!.conf;
     const isComplete = group.length > 1 && group.length === voters.length + learners.length;
-    if (isComplete && group.every((m) => m.understandsPauses) && this.pauses === before) {
+    if (isComplete && this.pauses === before) {
       throw new Violation("a healthy, idle group does not pause");
     }
   }

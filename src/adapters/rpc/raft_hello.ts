@@ -1,18 +1,19 @@
 /** The hello message that two members exchange on their raft stream before any raft message. */
 import { FleetError } from "../../base/errors.ts";
-import type { Abilities, Run } from "../../model/cluster/raft_link.ts";
+import type { Run } from "../../model/cluster/raft_link.ts";
 import { FORMAT } from "../../model/upgrade/format.ts";
 import { UNNAMED_FORMAT } from "../../model/upgrade/levels.ts";
 
 const MAX_NAME_CHARS = 64;
 
 export function helloOf({ joinedIndex, starts, name }: Run): unknown {
-  return { hello: { joinedIndex, starts, name }, pauses: true, format: FORMAT };
+  return { hello: { joinedIndex, starts, name }, format: FORMAT };
 }
 
-export function readAbilities(value: unknown): Abilities {
-  const { pauses, format } = isObject(value) ? value : {};
-  return { understandsPauses: pauses === true, format: isCount(format) ? format : UNNAMED_FORMAT };
+/** The format of the member's version. */
+export function readFormat(value: unknown): number {
+  const format = isObject(value) ? value["format"] : undefined;
+  return isCount(format) ? format : UNNAMED_FORMAT;
 }
 
 /** @throws FleetError invalid for anything other than a hello */

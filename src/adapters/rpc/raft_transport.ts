@@ -13,7 +13,7 @@ import type { RaftId } from "../../core/raft/types.ts";
 import { decodeBatch } from "../../core/raft/message_codec.ts";
 import type * as link from "../../model/cluster/raft_link.ts";
 import type { Peer, RouteTable, RpcDialer, RpcStream } from "../../model/calls/rpc.ts";
-import { helloOf, readAbilities, readHello } from "./raft_hello.ts";
+import { helloOf, readFormat, readHello } from "./raft_hello.ts";
 import { MESSAGES_ROUTE, RaftPeer } from "./raft_peer.ts";
 import { RaftSendQueue } from "./raft_send_queue.ts";
 import { receiveSnapshot, SNAPSHOT_ROUTE } from "./raft_snapshot_stream.ts";
@@ -208,7 +208,7 @@ class Transport implements RaftTransport {
       random,
       logger: this.#logger,
       events: {
-        admit: (hello) => inbox.admit(id, readHello(hello), readAbilities(hello)),
+        admit: (hello) => inbox.admit(id, readHello(hello), readFormat(hello)),
         refused: (error) => this.closed || inbox.refused(error),
         receive: (bytes) => {
           if (this.#peers.get(id) === peer) this.#receive(id, bytes);
@@ -254,7 +254,7 @@ class Transport implements RaftTransport {
     await inbox.enquire(id, run);
     if (this.closed) throw new FleetError("unavailable", "the manager has left");
     await this.#refuseSecond(id, run);
-    inbox.admit(id, run, readAbilities(stream.meta));
+    inbox.admit(id, run, readFormat(stream.meta));
     const old = this.#incoming.get(id);
     const replies = new RaftSendQueue(nodeId, id, this.#logger);
     const incoming: Incoming = { stream, run, remoteAddress, replies, onAlive: new Set() };

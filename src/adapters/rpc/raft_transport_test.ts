@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { helloOf, readAbilities } from "./raft_hello.ts";
+import { helloOf, readFormat } from "./raft_hello.ts";
 import { Buffer } from "node:buffer";
 import { FleetError } from "../../base/errors.ts";
 import { SeededRandom } from "../../base/random.ts";
@@ -64,7 +64,7 @@ class Member implements AsyncDisposable {
     return this;
   }
 
-  readonly pausers = new Set<string>();
+  readonly formats = new Map<string, number | undefined>();
 
   open(): this {
     this.transport = this.endpoint.open({
@@ -81,8 +81,8 @@ class Member implements AsyncDisposable {
         peerClosed: (id) => void this.closed.push(id),
         unreachable: (id) => void this.unreachable.push(id),
         snapshotSent: (id, ok) => void this.snapshots.push([id, ok]),
-        admit: (id, run, abilities) => {
-          if (abilities?.understandsPauses) this.pausers.add(id);
+        admit: (id, run, format) => {
+          this.formats.set(id, format);
           const refusal = this.outdated.get(`${id}/${run.name}`);
           if (refusal) throw refusal;
         },
@@ -162,14 +162,15 @@ withOpenssl.test("raft messages arrive in order, including those sent before the
   assert(a.transport.connected("mgrb"));
 });
 
-withOpenssl.test("members learn from the hello whether the other's version understands pauses", async () => {
+withOpenssl.test("members learn from the hello which format the other's version has", async () => {
   const [a, b] = await members("mgra", "mgrb") as [Member, Member];
   await using _a = a, _b = b;
   a.knows(b);
-  await eventually("both hellos", () => a.pausers.has("mgrb") && b.pausers.has("mgra"));
+  await eventually("both hellos", () => a.formats.has("mgrb") && b.formats.has("mgra"));
+  assert.deepEqual([a.formats.get("mgrb"), b.formats.get("mgra")], [FORMAT, FORMAT]);
   const oldHello = { hello: { joinedIndex: 0, starts: 1, name: "x" } };
-  assert.deepEqual(readAbilities(oldHello), { understandsPauses: false, format: 7 });
-  assert.equal(readAbilities(helloOf(oldHello.hello)).format, FORMAT);
+  assert.equal(readFormat(oldHello), 7);
+  assert.equal(readFormat(helloOf(oldHello.hello)), FORMAT);
 });
 
 withOpenssl.test("an unknown sender gets answers on its own connection", async () => {

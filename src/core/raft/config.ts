@@ -9,6 +9,7 @@ import type { RaftId } from "./types.ts";
  */
 export const DEFAULT_ELECTION_TICKS = 10;
 const DEFAULT_HEARTBEAT_TICKS = 1;
+export const DEFAULT_IDLE_HEARTBEATS = 10;
 /** Limit for the size of the entries in one append; a larger entry is sent alone. */
 const DEFAULT_MAX_MESSAGE_BYTES = 256 * 1024;
 /**
@@ -27,6 +28,8 @@ export interface RaftConfig {
   readonly random: Random;
   readonly electionTicks?: number;
   readonly heartbeatTicks?: number;
+  /** Pauses begin after this many heartbeats in a row without an entry, a read or a late reply. */
+  readonly idleHeartbeats?: number;
   /**
    * The index of the last entry that the state machine has already applied, usually the index of
    * its snapshot. Default 0.
@@ -63,6 +66,7 @@ export function fullConfig(config: RaftConfig): FullConfig {
   return checked({
     electionTicks: DEFAULT_ELECTION_TICKS,
     heartbeatTicks: DEFAULT_HEARTBEAT_TICKS,
+    idleHeartbeats: DEFAULT_IDLE_HEARTBEATS,
     applied: 0,
     maxMessageBytes: DEFAULT_MAX_MESSAGE_BYTES,
     maxInflightMessages: DEFAULT_MAX_INFLIGHT_MESSAGES,

@@ -39,7 +39,7 @@ const TAGS = {
   "read-index-reply": 12,
 } as const satisfies Record<BatchMessage["type"], number>;
 
-/** A heartbeat that announces a pause. It is only sent to managers that know this tag. */
+/** A heartbeat that announces a pause. */
 const PAUSE_TAG = 13;
 
 const TYPES = new Map<number, BatchMessage["type"]>(

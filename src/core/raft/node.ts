@@ -383,16 +383,9 @@ export class RaftNode {
     if (progress) endPause(this.#s);
   }
 
-  /**
-   * Call whenever member `id` connects. A leader announces pauses (`pause.ts`) only while all other
-   * members understand them.
-   */
-  reportConnected(id: RaftId, { understandsPauses }: { understandsPauses: boolean }): void {
-    const s = this.#s;
-    if (understandsPauses) s.pausers.add(id);
-    else s.pausers.delete(id);
-    // The member may have restarted, and then knows nothing of a running pause.
-    if (s.role === "leader") endPause(s);
+  /** Call whenever a member connects. It may have restarted, and then knows nothing of a pause. */
+  reportConnected(): void {
+    if (this.#s.role === "leader") endPause(this.#s);
   }
 
   /** Reports whether a snapshot reached `id`. Must be called for each snapshot. */

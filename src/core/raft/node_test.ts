@@ -3,6 +3,8 @@ import assert from "node:assert/strict";
 import { TestCluster } from "./test_cluster.ts";
 
 const three = () => new TestCluster(["1", "2", "3"]);
+/** `pause_test.ts` has the timing of a group that pauses. */
+const withoutPauses = () => new TestCluster(["1", "2", "3"], { idleHeartbeats: Infinity });
 const bytes = (n: number) => new Uint8Array(n);
 
 Deno.test("a single voter elects itself and commits once persisted", () => {
@@ -32,7 +34,7 @@ Deno.test("three members elect a leader, replicate, and apply the same entries",
 });
 
 Deno.test("only a member that has not answered for an election timeout counts as silent", () => {
-  const cluster = three();
+  const cluster = withoutPauses();
   cluster.elect("1");
   const electionTicks = DEFAULT_ELECTION_TICKS;
   const heard = () => cluster.node("1").status().peers.map(({ recentActive }) => recentActive);
@@ -398,7 +400,7 @@ function heartbeats(cluster: TestCluster, ticks: number): number {
 }
 
 Deno.test("heartbeats are rare while all members have everything, and frequent otherwise", () => {
-  const cluster = three();
+  const cluster = withoutPauses();
   cluster.elect("1");
   heartbeats(cluster, 3);
   assert.equal(heartbeats(cluster, 3 * DEFAULT_ELECTION_TICKS), 10);

@@ -9,15 +9,8 @@ import type { RaftState } from "./state.ts";
  * Pauses cannot affect safety, because no rule of raft relies on clocks.
  */
 
-/** Pauses begin after this many heartbeats in a row without an entry, a read or a late reply. */
-export const IDLE_HEARTBEATS = 10;
-
 /** Whether the leader's next heartbeat may announce a pause. */
-export function mayPause(s: RaftState): boolean {
-  if (s.idleHeartbeats < IDLE_HEARTBEATS) return false;
-  for (const id of s.progress.keys()) if (id !== s.id && !s.pausers.has(id)) return false;
-  return true;
-}
+export const mayPause = (s: RaftState): boolean => s.idleHeartbeats >= s.config.idleHeartbeats;
 
 /** A pause lasts one election timeout, so the election after a silent leader is that much later. */
 export function beginPause(s: RaftState): void {

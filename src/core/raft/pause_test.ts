@@ -1,21 +1,15 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
-import { DEFAULT_ELECTION_TICKS } from "./config.ts";
-import { IDLE_HEARTBEATS } from "./pause.ts";
+import { DEFAULT_ELECTION_TICKS, DEFAULT_IDLE_HEARTBEATS } from "./config.ts";
 import { TestCluster } from "./test_cluster.ts";
 
 const IDS = ["1", "2", "3"];
 /** Enough ticks for an idle group to begin its pauses. */
-const UNTIL_PAUSES = 3 * (IDLE_HEARTBEATS + 2);
+const UNTIL_PAUSES = 3 * (DEFAULT_IDLE_HEARTBEATS + 2);
 
-/** Three members, led by member 1. Those in `old` run a version without pauses. */
-function group(...old: string[]) {
+/** Three members, led by member 1. */
+function group() {
   const cluster = new TestCluster(IDS);
-  for (const id of IDS) {
-    for (const other of IDS) {
-      cluster.node(id).reportConnected(other, { understandsPauses: !old.includes(other) });
-    }
-  }
   cluster.elect("1");
   const seen = { heartbeats: 0, pauses: 0, campaigns: 0, down: [] as string[] };
   cluster.drop = (m) => {
@@ -49,14 +43,6 @@ Deno.test("an idle group sends a heartbeat every 13 ticks, and nobody campaigns"
   assert.ok(cluster.node("1").status().peers.every(({ recentActive }) => recentActive));
 });
 
-Deno.test("there are no pauses while one member runs a version without them", () => {
-  const { cluster, seen, untilPause } = group("3");
-  cluster.tick(3 * UNTIL_PAUSES);
-  assert.equal(seen.pauses, 0);
-  cluster.node("1").reportConnected("3", { understandsPauses: true });
-  untilPause();
-});
-
 const WAKERS: Record<string, (cluster: TestCluster) => void> = {
   "an entry": (cluster) => cluster.propose("1", "x"),
   "a read on the leader": (cluster) => cluster.node("1").readIndex("a"),
@@ -64,7 +50,7 @@ const WAKERS: Record<string, (cluster: TestCluster) => void> = {
   "a lost connection": (cluster) => cluster.node("1").reportUnreachable("3"),
   "a restarted member": (cluster) => {
     cluster.member("3").restart();
-    cluster.node("1").reportConnected("3", { understandsPauses: true });
+    cluster.node("1").reportConnected();
   },
 };
 

@@ -74,8 +74,6 @@ export class RaftState {
   idleHeartbeats = 0;
   /** The ticks that this member will ignore, because a heartbeat has announced a pause. */
   pausedTicks = 0;
-  /** The members whose version of fleet understands pauses. */
-  readonly pausers = new Set<RaftId>();
   readonly reads = new ReadQueue();
   /** The index of the no-op entry that this member appended when it became leader. */
   termStart = 0;

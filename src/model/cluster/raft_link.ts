@@ -17,13 +17,6 @@ export interface Run {
   readonly name: string;
 }
 
-/** What a member's version of fleet can do, according to its hello. */
-export interface Abilities {
-  readonly understandsPauses: boolean;
-  /** The newest format of the store that it knows. */
-  readonly format?: number;
-}
-
 /**
  * The callbacks through which the transport reports events to raft. The transport never calls them
  * from inside its `send` method.
@@ -50,10 +43,11 @@ export interface RaftInbox<Message> {
   enquire(nodeId: string, run: Run): Promise<void>;
   /**
    * Called when a member's hello message arrives, whichever side opened the connection.
+   * `format` is that of the member's version.
    * @throws FleetError if the member's messages must be refused: corrupt if the member runs on an
    * outdated copy of its data, forbidden if the member was removed
    */
-  admit(nodeId: string, run: Run, abilities?: Abilities): void;
+  admit(nodeId: string, run: Run, format?: number): void;
   /**
    * Called when another member refuses this node. Either this node's data is an outdated copy, or
    * another process is running with the same id on a copy of the data. The error has the kind

@@ -175,11 +175,11 @@ export class Manager {
   #inbox(): RaftInbox {
     return {
       enquire: (id, run) => this.#door.enquire(id, run.joinedIndex),
-      admit: (id, run, abilities = { understandsPauses: false }) => {
+      admit: (id, run, format) => {
         this.#door.assertMember(id);
         this.#memory.admit(id, run);
-        this.#older.noteHello(id, abilities);
-        this.runner.peerConnected(id, abilities);
+        this.#older.noteHello(id, format);
+        this.runner.peerConnected();
       },
       refused: (error) => this.#refused(error),
       receive: (message) => {

@@ -118,7 +118,7 @@ class Managers {
   greet(id: string, format: number): void {
     const run = { joinedIndex: 0, starts: 1, name: id };
     for (const [other, inbox] of this.#inboxes) {
-      if (other !== id) inbox.admit(id, run, { understandsPauses: false, format });
+      if (other !== id) inbox.admit(id, run, format);
     }
   }
 

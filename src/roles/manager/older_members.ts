@@ -3,7 +3,6 @@
  * node would go out of service, and lose its session and its lease. Without the log it goes on like
  * a worker, until `fleet upgrade --all` reaches it.
  */
-import type { Abilities } from "../../model/cluster/raft_link.ts";
 import { isShutOut, neededFormat } from "../../model/upgrade/format.ts";
 import { clusterOf, type View } from "../../model/view.ts";
 
@@ -16,7 +15,7 @@ export class OlderMembers {
     this.#view = view;
   }
 
-  noteHello(nodeId: string, { format }: Abilities): void {
+  noteHello(nodeId: string, format: number | undefined): void {
     if (format !== undefined) this.#formats.set(nodeId, format);
   }
 

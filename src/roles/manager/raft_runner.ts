@@ -13,7 +13,7 @@ import type {
   RaftLogStorage,
   Snapshot,
 } from "../../core/raft/types.ts";
-import type { Abilities, RaftTransport } from "../../model/cluster/raft_link.ts";
+import type { RaftTransport } from "../../model/cluster/raft_link.ts";
 import { HeldCommits } from "./held_commits.ts";
 import { RaftTicker } from "./raft_ticker.ts";
 import { ReadBarriers } from "./read_barriers.ts";
@@ -207,10 +207,10 @@ export class RaftRunner implements Proposer {
     this.#schedule();
   }
 
-  peerConnected(id: RaftId, abilities: Abilities): void {
+  peerConnected(): void {
     if (this.#stopped) return;
     this.#ticker.catchUp();
-    this.#options.node.reportConnected(id, abilities);
+    this.#options.node.reportConnected();
     this.#schedule();
   }
 
