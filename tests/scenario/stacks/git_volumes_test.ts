@@ -298,3 +298,55 @@ for (const [deploy, places] of Object.entries(PLACES)) {
     assert.deepEqual(present.flat().filter((name) => !hasVolume(service.Spec, name)), []);
   });
 }
+
+const shared = (value: number) => ({
+  "compose.yaml": `${UNDER_SWARM}
+services:
+  db: {image: "postgres:17", environment: {A: "${value}"}}
+  dump: {image: "nginx", volumes_from: [db]}
+  upload: {image: "nginx", volumes_from: [dump]}
+  reader: {image: "nginx", volumes_from: ["db:ro"]}`,
+});
+
+/** Three services get the loose volume of `db` from the engine, and no spec names it. */
+async function withBorrowedVolume(): Promise<World> {
+  const world = await fromGitWithLooseVolume(shared(1));
+  world.change((tx) => {
+    for (const key of ["dump", "upload"]) {
+      const old = tx.byName("service", `shop_${key}`)!;
+      const service = tx.update("service", { ...old, Spec: withoutMounts(old.Spec) });
+      const situation = { view: tx, nowMs: tx.nowMs, newId: () => key };
+      const Status = { State: "running", ContainerStatus: { ContainerID: key } } as const;
+      tx.create("task", newTask(situation, service, { slot: 1, nodeId: "node1" }, { Status }));
+    }
+  });
+  return world;
+}
+
+const borrowed = (world: World) =>
+  ["dump", "upload", "reader"].map((key) => world.mount(key, PG)?.Source);
+
+Deno.test("a service with volumes_from matches its files before and after the volume gets its name", async () => {
+  await using world = await withBorrowedVolume();
+  const checkUnchanged = async () => {
+    const before = world.services();
+    await world.commit(shared(1));
+    assert.deepEqual(world.services(), before);
+  };
+  await checkUnchanged();
+  await checkOf(world).run();
+  assert.deepEqual(borrowed(world), [RANDOM_NAME, RANDOM_NAME, undefined]);
+  for (const key of ["dump", "upload"]) {
+    const task = world.store.get("task", key)!;
+    const service = world.store.get("service", task.ServiceID!)!;
+    assert.deepEqual(dataNames(task), [RANDOM_NAME]);
+    assert.ok(!isDirty(service, task, world.store.get("node", "node1")));
+  }
+  await checkUnchanged();
+});
+
+Deno.test("a push that replaces the owner names its volume for the services with volumes_from", async () => {
+  await using world = await withBorrowedVolume();
+  await world.commit(shared(2));
+  assert.deepEqual(borrowed(world), [RANDOM_NAME, RANDOM_NAME, undefined]);
+});

@@ -70,6 +70,20 @@ function getsNames(service: ServicePlan): boolean {
 }
 
 /**
+ * The loose volumes of a service's container. With `volumes_from`, they are those of other services.
+ * @param loose by service, the loose volumes that the nodes have named
+ */
+export function looseVolumesOf(
+  { name, spec }: ServicePlan,
+  loose: ReadonlyMap<string, VolumesByPath>,
+): VolumesByPath {
+  const names = [...loose.values()].flatMap((volumes) => Object.values(volumes));
+  const borrowed = Object.entries(unnamedVolumes(spec))
+    .filter(([, volume]) => names.includes(volume));
+  return loose.get(name) ?? Object.fromEntries(borrowed);
+}
+
+/**
  * Takes back the names of a container's `loose` volumes if they are the only reason to replace it.
  * `keep_volumes.leader.ts` stores these names without a restart.
  */

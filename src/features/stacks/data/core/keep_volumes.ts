@@ -8,6 +8,7 @@ import { jobInTheWay } from "@/src/core/control/jobs.ts";
 import { find } from "@/src/core/control/lookup.ts";
 import { specOfSlot } from "@/src/core/data/location/slots.ts";
 import { Claims } from "@/src/core/scheduler/claims.ts";
+import { withOwnersVolumes } from "@/src/core/stack/convert/owners_volumes.ts";
 import {
   keptVolumes,
   type VolumesByPath,
@@ -17,11 +18,12 @@ import type { Transaction } from "@/src/core/store/transaction.ts";
 import type { Mount } from "@/src/model/containers/container_spec.ts";
 import { isRollingOut, type Service } from "@/src/model/services/service.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import { memberNames } from "@/src/model/services/sharing.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import type { View } from "@/src/model/view.ts";
 import { storeStack } from "../../records/core/data_list.ts";
 import { stackOf } from "../../records/core/stack_services.ts";
-import { awaitsNode, replicaOf, tasksToKeepVolumesOf } from "./loose_volumes.ts";
+import { awaitsNode, holdsContainer, replicaOf, tasksToKeepVolumesOf } from "./loose_volumes.ts";
 
 export interface KeepVolumesCall {
   /** The service's id. */
@@ -43,10 +45,26 @@ export function keepVolumes({ tx }: ControlContext, call: KeepVolumesCall): bool
 
   const { Spec } = tx.update("service", withKeptVolumes(service, call.volumes));
   giveMounts(tx, Spec, tasks);
+  passToMembers(tx, Spec);
   // The orchestrator makes these tasks anew, with the volumes.
   for (const { ID } of [...tx.tasksOfService(service.ID)].filter(awaitsNode)) tx.remove("task", ID);
   if (tx.get("stack", stack)) storeStack(tx, stack);
   return true;
+}
+
+/** The containers of services with `volumes_from` have the owner's volumes too, from the engine. */
+function passToMembers(tx: Transaction, owner: ServiceSpec): void {
+  for (const name of memberNames(owner)) {
+    const member = tx.byName("service", name);
+    if (!member) continue;
+    const inheriting = withOwnersVolumes([owner, member.Spec])[1]!;
+    if (isSameJson(inheriting, member.Spec)) continue;
+    const tasks = [...tx.tasksOfService(member.ID)]
+      .filter((task) => holdsContainer(task) && hasMountsOf(tx, member.Spec, task));
+    const { Spec } = tx.update("service", withKeptVolumes(member, keptVolumes(inheriting)));
+    giveMounts(tx, Spec, tasks);
+    passToMembers(tx, Spec);
+  }
 }
 
 /** The previous spec gets the volumes too, so that a rollback does not start on empty ones. */

@@ -93,7 +93,7 @@ export const awaitsNode = (task: Task): boolean =>
   isWanted(task) && compareStates(task.Status.State, "assigned") < 0;
 
 /** Whether the task has or gets a container that runs, or that can run again. */
-function holdsContainer(task: Task): boolean {
+export function holdsContainer(task: Task): boolean {
   if (task.Kept) return task.DesiredState !== "remove";
   return isWanted(task) && isOnNode(task.Status.State);
 }

@@ -11,7 +11,8 @@ import { isPaused } from "@/src/model/services/service.ts";
 import type { View } from "@/src/model/view.ts";
 import { volumeEntries } from "../../records/core/data_entries.ts";
 import { type Loss, startingEmpty } from "../../data/core/lost_data.ts";
-import { withoutMereNames } from "../../data/core/anonymous_volumes.ts";
+import { ownerNames } from "@/src/model/services/sharing.ts";
+import { looseVolumesOf, withoutMereNames } from "../../data/core/anonymous_volumes.ts";
 import { withData } from "../../data/core/mounts.ts";
 import type { DeployRequest } from "../../request/request.model.ts";
 import { withNewProxies } from "./planned_proxies.ts";
@@ -79,13 +80,17 @@ export function completePlan(context: CheckContext, givenUp: readonly Loss[]): C
 function withNeededNames(context: CheckContext, services: readonly ServicePlan[]): StackPlan {
   const { draft, facts } = context;
   const spared = services.map((service) =>
-    withoutMereNames(service, facts.looseVolumes.get(service.name) ?? {}, draft.observed)
+    withoutMereNames(service, looseVolumesOf(service, facts.looseVolumes), draft.observed)
   );
   const plan = planWithRestarts(context, spared);
   if (facts.looseVolumes.size === 0) return plan;
-  const needed = plan.services.map((planned, i) =>
-    getsNewContainers(planned) ? services[i]! : spared[i]!
-  );
+  // Owners come before the services that join them.
+  const replaced = new Set<string>();
+  for (const planned of plan.services) {
+    const losesOwner = ownerNames(planned.spec.TaskTemplate).some((name) => replaced.has(name));
+    if (getsNewContainers(planned) || losesOwner) replaced.add(planned.name);
+  }
+  const needed = services.map((service, i) => replaced.has(service.name) ? service : spared[i]!);
   return planWithRestarts(context, needed);
 }
 
