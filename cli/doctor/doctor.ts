@@ -2,7 +2,7 @@ import { parseHostPort } from "@/src/base/addresses.ts";
 import { jsonText } from "@/src/base/printable.ts";
 import { FleetError, withCause } from "@/src/base/errors.ts";
 import type { ApiInfo, ApiNode, FleetInfo } from "@/src/client/api_types.ts";
-import { ConnectError } from "@/src/client/client.ts";
+import { type ApiClient, ConnectError } from "@/src/client/client.ts";
 import { EXIT } from "../exit_codes.ts";
 import { settledNodes } from "../node/settled.ts";
 import { choice } from "../spec/values.ts";
@@ -16,7 +16,6 @@ import {
   ownFindings,
 } from "./cluster.ts";
 import { type Finding, findingOf, findingsText, note, trouble, warning } from "./findings.ts";
-import { frozenNodes, infoUnlessFrozen } from "./frozen.ts";
 import { doctorIngress } from "./ingress.ts";
 import { managerContact } from "./worker.ts";
 import {
@@ -30,6 +29,16 @@ import { screenWidth, showLines } from "../show.ts";
 import { doctorScreen } from "./screen.ts";
 import { unreached } from "./unreached.ts";
 import { checkOwnNode } from "./prober.ts";
+import { ENGINE_GONE } from "@/src/base/fault_kinds.ts";
+import { callMachine } from "@/src/client/call_machine.ts";
+import { MACHINE_CALLS } from "@/src/model/calls/kernel_calls.ts";
+import { frozenEngine } from "@/src/features/checkups/model/node_checks.ts";
+import type { ProblemList } from "@/src/model/problem.ts";
+
+/** If `/info` takes longer, the agent is asked about its engine. */
+const SUSPECT_MS = 2_000;
+/** A working agent gives one of the two answers within this time. */
+const GIVE_UP_MS = 45_000;
 
 const DATA_PORT = 4789;
 
@@ -133,4 +142,37 @@ async function look(context: VerbContext, local: boolean): Promise<Finding[]> {
     ...await appFindings(client),
     ...await healthCheckNotes(client),
   ];
+}
+
+/** The answer to `/info`, which the agent gets from its engine, or the reason why there is none. */
+async function infoUnlessFrozen(client: ApiClient): Promise<ApiInfo | Finding> {
+  const done = new AbortController();
+  const { signal } = done;
+  const { promise: cause, resolve } = Promise.withResolvers<Finding>();
+  const askAgent = async (): Promise<void> => {
+    const { Engine } = await callMachine(client, undefined, MACHINE_CALLS.health, {}, signal);
+    if (Engine.Frozen) resolve(findingOf(frozenEngine("this node", Engine.Frozen)));
+  };
+  const silent = trouble(
+    "this node",
+    `its agent takes requests, but has answered none within ${GIVE_UP_MS / 1000} s`,
+    "systemctl restart fleet; its log: journalctl -u fleet",
+  );
+  const timers = [
+    setTimeout(() => askAgent().catch(() => {}), SUSPECT_MS),
+    setTimeout(() => resolve(silent), GIVE_UP_MS),
+  ];
+  try {
+    return await Promise.race([client.get<ApiInfo>("/info", { signal }), cause]);
+  } finally {
+    timers.forEach(clearTimeout);
+    done.abort();
+  }
+}
+
+/** The names of the nodes that are silent because of their engines. Waiting for them is no use. */
+async function frozenNodes(client: ApiClient): Promise<string[]> {
+  const list = await client.get<ProblemList>("/fleet/problems").catch(() => undefined);
+  return (list?.Problems ?? []).filter(({ Kind }) => ENGINE_GONE.some((gone) => gone === Kind))
+    .map(({ Subject }) => Subject);
 }

@@ -1,13 +1,20 @@
-import { FleetError } from "@/src/base/errors.ts";
+import { FleetError, withCause } from "@/src/base/errors.ts";
 import { mayAsk } from "../confirm.ts";
-import { EXIT } from "../exit_codes.ts";
+import { EXIT, InterruptedError } from "../exit_codes.ts";
 import { parseNonNegativeDuration } from "../spec/values.ts";
-import { defineVerb } from "../verb.ts";
+import { defineVerb, type VerbContext } from "../verb.ts";
 import { addWaitFlags, drainOne } from "./drained.ts";
-import { moveVolumes } from "./move_volumes.ts";
 import { getNode } from "@/src/client/nodes.ts";
-import { drainMovesOf } from "@/src/features/volumes/listing/left_behind.model.ts";
+import {
+  drainMovesOf,
+  isOfScaledAwayReplicas,
+  nextToMove,
+} from "@/src/features/volumes/listing/left_behind.model.ts";
 import { confirmDrain, volumesForDrain } from "./left_data.ts";
+import { ConnectError } from "@/src/client/client.ts";
+import { dataNames, dataTitle } from "@/src/model/data/task_data.ts";
+import { moveTo } from "../volume/move.ts";
+import { type Before, tasksBefore } from "../jobs/running_again.ts";
 
 export const verb = defineVerb({
   define: (command) =>
@@ -42,3 +49,43 @@ export const verb = defineVerb({
     return hasFailed ? EXIT.failed : EXIT.ok;
   },
 });
+
+interface MovedVolumes {
+  /** Whether all data has left, except that of replicas that were scaled away. */
+  readonly hasAllLeft: boolean;
+  /** The tasks that had the moved data. */
+  readonly tasks: Before;
+}
+
+const usesAny = (task: Before[number], names: readonly string[]): boolean =>
+  dataNames(task).some((name) => names.includes(name));
+
+/**
+ * Moves the volumes and folders that services need from a node to other nodes, and names each one
+ * that stays, with the reason. The drain itself moves apps with a standby.
+ */
+async function moveVolumes(context: VerbContext, nodeId: string): Promise<MovedVolumes> {
+  const before = await tasksBefore(context);
+  const names: string[] = [];
+  const tried = new Set<string>();
+  let hasAllLeft = true;
+  for (;;) {
+    const rows = await volumesForDrain(context.client, nodeId);
+    const volume = nextToMove(rows, nodeId, tried);
+    if (!volume) return { hasAllLeft, tasks: before.filter((task) => usesAny(task, names)) };
+    tried.add(volume.Name);
+    try {
+      const others = await moveTo(context, { name: volume.Name, from: nodeId, isForDrain: true });
+      names.push(volume.Name, ...others);
+    } catch (error) {
+      if (error instanceof InterruptedError || error instanceof ConnectError) throw error;
+      context.warn(withCause(`${dataTitle(volume.Name)} cannot move`, error));
+      if (!isOfScaledAwayReplicas(volume)) hasAllLeft = false;
+      // The other data of the same tasks was a part of that move.
+      const companions = rows.filter(({ Slots }) =>
+        Slots?.some((slot) => volume.Slots?.includes(slot))
+      );
+      for (const { Name } of companions) tried.add(Name);
+    }
+  }
+}

@@ -3,9 +3,9 @@ import { jobProgress, restsUntilDue } from "./progress_jobs.ts";
 import { type Observation, type ProgressState, withLine } from "./progress_state.ts";
 import { serviceProgress } from "./progress_tasks.ts";
 import { timeText } from "./text.ts";
-import { knownFailure } from "./progress_failure.ts";
-import { mayFinish } from "@/src/model/tasks/task_endings.ts";
-import { poorHealth } from "@/src/model/tasks/task_health.ts";
+import { failedForGood, mayFinish } from "@/src/model/tasks/task_endings.ts";
+import { healthFailure, poorHealth } from "@/src/model/tasks/task_health.ts";
+import { isRollingOut } from "@/src/model/services/service.ts";
 
 /**
  * How long a service's tasks must keep running before the service counts as converged. The
@@ -133,4 +133,22 @@ function finish(state: ProgressState, id: string): ProgressState {
 
 function monitorOf(service: ApiService): number {
   return (service.Spec.UpdateConfig?.Monitor ?? 0) / 1e6 || DEFAULT_MONITOR_MS;
+}
+
+/** Why waiting longer for the service would not help; undefined while it may still converge. */
+function knownFailure({ service, tasks, activeNodes }: Observation): string | undefined {
+  const { Spec, JobStatus, Schedule } = service;
+  const sick = healthFailure(tasks.filter(({ NodeID = "" }) => activeNodes.has(NodeID)));
+  if (sick) return sick;
+  // A rollout has its own verdict, and a schedule has its next run.
+  if (isRollingOut(service) || Schedule) return undefined;
+  const run = JobStatus?.JobIteration.Index ?? 0;
+  const failed = failedForGood(
+    Spec,
+    tasks.filter((task) => (task.JobIteration?.Index ?? 0) === run),
+  );
+  return failed &&
+    `${
+      failed.Status.Err ?? "a task failed"
+    }, and its restart policy allows no other try: mend the cause, then use "fleet service update --force ${Spec.Name}"`;
 }

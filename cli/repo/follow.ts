@@ -1,9 +1,9 @@
 import { type ListedRepo, stackState } from "@/src/features/repos/repo_state.model.ts";
 import { segment } from "@/src/client/query.ts";
 import type { VerbContext } from "../verb.ts";
-import { printWarnings } from "./warnings.ts";
 import { awaitJob, type Followed, followJob } from "../jobs/follow.ts";
 import type { JobName } from "@/src/model/job.ts";
+import type { DeploymentRecord } from "@/src/features/stacks/overview/listed_stack.model.ts";
 
 /** Long enough to deploy three stacks, each of which may take 10 minutes before it times out. */
 const TIMEOUT_MS = 30 * 60_000;
@@ -49,4 +49,16 @@ export async function followRepo(
   };
   const job = { title: `deployment from ${name}`, poll, jobs: () => jobs };
   return await (signal ? awaitJob(context, job, signal) : followJob(context, job));
+}
+
+/** Prints the warnings of each stack's last deployment. */
+async function printWarnings(
+  { client, warn }: Pick<VerbContext, "client" | "warn">,
+  { Warned = [] }: ListedRepo,
+): Promise<void> {
+  for (const { Stack, Version } of Warned) {
+    const path = `/fleet/stacks/${segment(Stack)}/versions/${Version}/record`;
+    const { Warnings } = await client.get<DeploymentRecord>(path);
+    for (const warning of Warnings) warn(`${Stack}: ${warning}`);
+  }
 }

@@ -7,8 +7,13 @@ import { stepProgress } from "../render/progress.ts";
 import { progressDisplay } from "../render/progress_display.ts";
 import { INITIAL_PROGRESS, type Observation, type Outcome } from "../render/progress_state.ts";
 import type { VerbContext } from "../verb.ts";
-import { DataWatch } from "./data_watch.ts";
 import { AGAIN, poll } from "../poll.ts";
+import { dataWait, waitsForPerson } from "@/src/model/data/data_waits.ts";
+
+/** A reason must last this long before it ends the wait. The scheduler renews reasons lazily. */
+const LASTING_MS = 5_000;
+/** A wait prints at most this many reasons. */
+const MAX_TOLD = 20;
 
 /** Time between polls, as in Docker's client. */
 const POLL_MS = 200;
@@ -79,5 +84,28 @@ function checkOutcome(outcome: Outcome, options: WaitOptions): void {
     throw new NotConvergedError(
       `the service was rolled back to its previous spec: ${outcome.message}`,
     );
+  }
+}
+
+/** Watches a service for tasks that wait for their data. */
+class DataWatch {
+  readonly #told = new Set<string>();
+  #sinceMs: number | undefined;
+
+  /**
+   * Returns the reasons that are new, in full length.
+   * @throws NotConvergedError if a task has waited for a person for `LASTING_MS`
+   */
+  look({ service, tasks }: Observation, nowMs: number): string[] {
+    const waiting = tasks.filter(dataWait).sort((a, b) => (a.Slot ?? 0) - (b.Slot ?? 0));
+    const text = (task: typeof tasks[number]) =>
+      `${service.Spec.Name}.${task.Slot ?? task.NodeID}: ${dataWait(task)}`;
+    const stuck = waiting.find(waitsForPerson);
+    this.#sinceMs = stuck ? this.#sinceMs ?? nowMs : undefined;
+    if (stuck && nowMs - this.#sinceMs! >= LASTING_MS) throw new NotConvergedError(text(stuck));
+    const news = waiting.filter((task) => !waitsForPerson(task)).map(text)
+      .filter((line) => !this.#told.has(line)).slice(0, MAX_TOLD - this.#told.size);
+    for (const line of news) this.#told.add(line);
+    return news;
   }
 }

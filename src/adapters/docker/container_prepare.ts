@@ -1,11 +1,10 @@
 /** Creates a task's container, or makes an existing one ready to start. */
-import { TemporaryError } from "../../core/task/controller.ts";
+import { StartError, TemporaryError } from "../../core/task/controller.ts";
 import { settingsOf } from "../../model/containers/container_settings.ts";
 import type { Mount } from "../../model/containers/container_spec.ts";
 import { composeImages } from "../../model/containers/container_name.ts";
-import { taskName } from "../../model/tasks/task.ts";
+import { type Task, taskName } from "../../model/tasks/task.ts";
 import { anonymousVolumes } from "./anonymous_volumes.ts";
-import { checkBindSource, withBindTexts } from "./bind_texts.ts";
 import { checkComposeWriters } from "./compose_check.ts";
 import { connect, connectMissing, joinsNetwork, reconnect } from "./connections.ts";
 import { containerRequest } from "./container_request.ts";
@@ -20,6 +19,7 @@ import { checkVolumes, type WantedMount } from "./volume_check.ts";
 import { hasOtherFiles } from "./original_mounts.ts";
 import { removeContainer } from "./container_stop.ts";
 import { originalsOn } from "../../model/project_files/originals.ts";
+import { labelEntries, RELABEL_LABEL } from "../../model/containers/bind_settings.ts";
 
 /** Pulls the image, checks the task's data, and creates the container on all of its networks. */
 export async function createContainer(
@@ -120,4 +120,40 @@ export async function prepareAgain(
   for (const mount of [...Mounts, ...originals]) await checkBindSource(mount);
   if (joinsNetwork(task)) return;
   await container.talk(() => reconnect(engine, found, networks.endpoints, signal));
+}
+
+type Json = Record<string, unknown>;
+
+/**
+ * Moves bind mounts from a request's `Mounts` to its `Binds`. Only these take an SELinux option,
+ * and only these create a missing folder on an old engine.
+ * @throws StartError for a missing path that must not be created
+ */
+async function withBindTexts(body: Json, task: Task, isOldEngine: boolean): Promise<Json> {
+  const host = body["HostConfig"] as { Mounts?: Mount[]; Binds?: string[] };
+  const relabel = labelEntries(task.Spec.ContainerSpec?.Labels, RELABEL_LABEL);
+  const moved = (host.Mounts ?? []).filter(({ Type, Source, Target = "", BindOptions }) =>
+    Type === "bind" && !`${Source}${Target}`.includes(":") && !BindOptions?.NonRecursive &&
+    (relabel?.has(Target) || (isOldEngine && BindOptions?.CreateMountpoint))
+  );
+  if (moved.length === 0) return body;
+  const Binds = [...host.Binds ?? []];
+  for (const mount of moved) {
+    await checkBindSource(mount);
+    const { Source = "", Target = "", ReadOnly, BindOptions } = mount;
+    const options = [ReadOnly ? "ro" : "rw", relabel?.get(Target), BindOptions?.Propagation];
+    Binds.push(`${Source}:${Target}:${options.filter(Boolean).join(",")}`);
+  }
+  const Mounts = host.Mounts!.filter((mount) => !moved.includes(mount));
+  return { ...body, HostConfig: { ...host, Mounts, Binds } };
+}
+
+/**
+ * The engine makes this check only for `Mounts`, and only when it creates a container.
+ * @throws StartError for a missing path that must not be created
+ */
+async function checkBindSource({ Type, Source = "", BindOptions }: Mount): Promise<void> {
+  if (Type !== "bind" || BindOptions?.CreateMountpoint) return;
+  if (await Deno.stat(Source).catch(() => undefined)) return;
+  throw new StartError(`bind source path does not exist: ${Source}`, { Path: Source });
 }

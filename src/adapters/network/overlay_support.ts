@@ -3,11 +3,21 @@ import type { Clock } from "../../base/clock.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
 import type { OverlaySupport } from "../../model/nodes/node.ts";
 import type { EspHost } from "./esp_host.ts";
-import { machineResolvers } from "./machine_resolvers.ts";
 import { interfaceOf, parseLinks, parseNeighbourhood, parseRoutes } from "./parse.ts";
 import { NO_VXLAN } from "./render.ts";
 import { runTool } from "./run_tool.ts";
 import { textOrEmpty } from "../host/maybe_file.ts";
+import { parseNameservers } from "../dns/resolv_conf.ts";
+
+/**
+ * The machine's resolver configuration, and the files in which systemd-resolved and NetworkManager
+ * list their upstream name servers.
+ */
+const RESOLVER_FILES = [
+  "/etc/resolv.conf",
+  "/run/systemd/resolve/resolv.conf",
+  "/run/NetworkManager/no-stub-resolv.conf",
+];
 
 /**
  * The maximum number of subnets that a node reports to the managers. The same limit applies to the
@@ -152,4 +162,19 @@ function networkAndModules(): string {
 function machineInterfaces(): string[] {
   const names = Deno.readTextFileSync("/proc/self/net/dev").match(/[^\s:]+(?=:)/g) ?? [];
   return names.filter((name) => !/^(veth[\da-f]{7}$|flx?-|br-[\da-f]{12}$)/.test(name)).sort();
+}
+
+/**
+ * The sorted IPv4 addresses of the name servers that this machine uses, excluding loopback
+ * addresses.
+ */
+function machineResolvers(files: readonly string[] = RESOLVER_FILES): string[] {
+  const found = new Set<string>();
+  for (const file of files) {
+    // Most machines lack some of these files.
+    for (const address of parseNameservers(textOrEmpty(file))) {
+      if (!address.includes(":") && !address.startsWith("127.")) found.add(address);
+    }
+  }
+  return [...found].sort();
 }

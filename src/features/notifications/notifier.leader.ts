@@ -1,15 +1,22 @@
-import { sleep, untilBeat } from "@/src/base/clock.ts";
+import { type Clock, sleep, untilBeat } from "@/src/base/clock.ts";
 import { messageOf } from "@/src/base/errors.ts";
 import { listProblems } from "@/src/core/problems/list.ts";
 import type { Managers } from "@/src/model/cluster/tolerance.ts";
 import type { Leader } from "@/src/roles/manager/cluster_work.ts";
-import { type Described, findCauses } from "./core/causes.ts";
+import { type Described, findCauses, withLogLine } from "./core/causes.ts";
 import { type Message, messageFor, type Refusal, senderName } from "./core/message.ts";
 import { withNotices } from "./core/notices.ts";
 import { afterAttempt, dueNews, hasRoom, isPaused, testNews, withNews } from "./core/outbox.ts";
 import { Sightings } from "./core/sightings.ts";
 import type { Channel, ChannelSpec, News } from "./channel.model.ts";
-import { withLastLines } from "./last_lines.leader.ts";
+import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
+import type { View } from "@/src/model/view.ts";
+import { UPDATE_CALLS } from "@/src/features/updates/job/model/update_calls.ts";
+
+/** An alert waits no longer than this for a log. */
+const LOG_WAIT_MS = 3_000;
+/** Further causes of the same moment go without their logs. */
+const MAX_LOGS = 8;
 
 const LOOK_MS = 5_000;
 /** The pause after each message. Telegram allows a group 20 messages a minute. */
@@ -152,4 +159,35 @@ export class Notifier {
       return false;
     }
   }
+}
+
+interface Link extends NodeLink {
+  readonly store: View;
+  readonly clock: Clock;
+}
+
+/** The causes with the ends of their logs. The node hides the task's secrets. Never rejects. */
+async function withLastLines(
+  link: Link,
+  causes: readonly Described[],
+  leading: AbortSignal,
+): Promise<Described[]> {
+  const asked = causes.filter(({ logOf }) => logOf).slice(0, MAX_LOGS);
+  if (asked.length === 0) return [...causes];
+  const late = new AbortController();
+  const cancel = link.clock.after(LOG_WAIT_MS, () => late.abort());
+  const signal = AbortSignal.any([leading, late.signal]);
+  const withLine = async (cause: Described) =>
+    asked.includes(cause) ? withLogLine(cause, await lastLine(link, cause.logOf!, signal)) : cause;
+  return await Promise.all(causes.map(withLine)).finally(cancel);
+}
+
+async function lastLine(link: Link, taskId: string, signal: AbortSignal): Promise<string> {
+  const task = link.store.get("task", taskId);
+  const container = task?.Status.ContainerStatus?.ContainerID;
+  if (!task?.NodeID || !container) return "";
+  const log = await callNode(link, task.NodeID, UPDATE_CALLS["update-log"], { container }, {
+    signal,
+  }).catch(() => "");
+  return log.trimEnd().split("\n").at(-1)!;
 }

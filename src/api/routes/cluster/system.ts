@@ -10,7 +10,6 @@ import type { EngineWords } from "../../engine_words.ts";
 import { clusterInfoJson } from "../../../core/projection/cluster.ts";
 import { managerCounts } from "../../../model/cluster/tolerance.ts";
 import { readAnswer } from "../read.ts";
-import { publicInfo } from "./public_info.ts";
 import { publicRoute, type Route, route } from "../route.ts";
 import type { Person } from "../../../model/access/person.ts";
 import type { Audience } from "../../../model/access/shown_values.ts";
@@ -161,4 +160,35 @@ async function fleetInfo(
   const { value: nodes, stale } = await backend.read((view) => view.count("node"));
   const cluster = { LeaderID: leaderId, Nodes: nodes, ...managerCounts({ managers, stale }) };
   return readAnswer(c, { ...base, ...cluster }, stale);
+}
+
+/** The public answer of `GET /fleet/info`. Only a manager has the optional fields. */
+interface PublicInfo {
+  readonly Version: string;
+  readonly LocalNodeState: string;
+  readonly NodeID: string;
+  readonly ControlAvailable: boolean;
+  readonly LeaderID?: string | undefined;
+  readonly Nodes?: number | undefined;
+  readonly Managers?: number | undefined;
+  readonly Voters?: number | undefined;
+  readonly ManagersReachable?: number | undefined;
+  readonly Tolerance?: string | undefined;
+}
+
+function publicInfo(info: PublicInfo): PublicInfo {
+  const { Version, LocalNodeState, NodeID, ControlAvailable } = info;
+  const { LeaderID, Nodes, Managers, Voters, ManagersReachable, Tolerance } = info;
+  return {
+    Version,
+    LocalNodeState,
+    NodeID,
+    ControlAvailable,
+    LeaderID,
+    Nodes,
+    Managers,
+    Voters,
+    ManagersReachable,
+    Tolerance,
+  };
 }

@@ -4,7 +4,8 @@ import { type EngineFolders, imageFolder } from "@/src/adapters/docker/image_fol
 import { type LocalImage, type PackedImage, unreadableImage } from "../model/local_image.ts";
 import { type EngineApi, engineGet } from "@/src/adapters/docker/engine.ts";
 import { CLASSIC_DRIVER, type ClassicStore } from "./classic_store.ts";
-import { openPackedImage } from "./containerd_store.ts";
+import { readPieces } from "./read_pieces.ts";
+import { isDigest } from "@/src/model/images/cluster_image.ts";
 
 interface EngineInfo extends EngineFolders {
   readonly Driver: string;
@@ -32,4 +33,32 @@ export async function openEngineImage(
     signal.throwIfAborted();
     throw unreadableImage(messageOf(error));
   }
+}
+
+/**
+ * The path that a file has, or would have, in the folder `store`. containerd names each manifest and
+ * each compressed layer after its digest, and never changes it. The cluster needs this same form.
+ */
+function blobPath(store: string, digest: string): string {
+  if (!isDigest(digest)) throw new Error(`"${digest}" is not a digest`);
+  return `${store}/blobs/${digest.replace(":", "/")}`;
+}
+
+/**
+ * Opens the image whose manifest or index has this digest. `root` is containerd's data folder.
+ * @throws Error if the image is not there
+ */
+async function openPackedImage(root: string, digest: string): Promise<PackedImage> {
+  const path = (file: string): string => blobPath(`${root}/io.containerd.content.v1.content`, file);
+  const size = (file: string): Promise<number | undefined> =>
+    Deno.stat(path(file)).then(({ size }) => size, () => undefined);
+  if (await size(digest) === undefined) throw new Error(`${digest} is not in ${root}`);
+  return {
+    digest,
+    size,
+    read: async function* (file) {
+      using opened = await Deno.open(path(file));
+      yield* readPieces(opened);
+    },
+  };
 }

@@ -1,7 +1,11 @@
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import { pipeline } from "node:stream/promises";
-import { Strangers } from "./strangers.ts";
+
+/** Beyond this many connections of other users, a new one replaces the oldest. */
+const MAX_STRANGERS = 16;
+/** Enough to send a request and read its refusal. */
+const STRANGER_STAY_MS = 2_000;
 
 /** Size of the buffer through which a response body is sent. */
 const SEND_BYTES = 1024 * 1024;
@@ -133,4 +137,22 @@ function requestOf(incoming: IncomingMessage, signal: AbortSignal): Request {
   }
   const body = method === "GET" || method === "HEAD" ? null : ReadableStream.from(pieces());
   return new Request(new URL(url, "http://localhost"), { method, headers, body, signal });
+}
+
+/** Bounds the number and the duration of connections that can only get a refusal. */
+class Strangers {
+  readonly #open = new Set<Socket>();
+
+  add(socket: Socket): void {
+    const timer = setTimeout(() => socket.destroy(), STRANGER_STAY_MS);
+    socket.once("close", () => {
+      clearTimeout(timer);
+      this.#open.delete(socket);
+    });
+    this.#open.add(socket);
+    if (this.#open.size <= MAX_STRANGERS) return;
+    const [oldest] = this.#open;
+    this.#open.delete(oldest!);
+    oldest!.destroy();
+  }
 }
