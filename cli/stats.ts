@@ -1,13 +1,15 @@
 import { FleetError } from "@/src/base/errors.ts";
 import {
-  dataOf,
   type NodeStats,
   type ServiceStats,
-  sizeOfData,
   type Stats,
   usedBy,
 } from "@/src/features/history/model/stats.ts";
-import type { ListedVolume } from "@/src/features/volumes/inventory/volume_list.model.ts";
+import {
+  dataOf,
+  type ListedVolume,
+  sizeOfData,
+} from "@/src/features/volumes/inventory/volume_list.model.ts";
 import { orDidYouMean } from "./nearest.ts";
 import { renderList } from "./render/list.ts";
 import { measureData, nodeCells, serviceCells, USAGE_HEADERS } from "./usage.ts";

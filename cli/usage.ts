@@ -2,14 +2,16 @@
 import type { ApiClient } from "@/src/client/client.ts";
 import {
   amountText,
-  dataOf,
   type NodeStats,
   type ServiceStats,
-  sizeOfData,
   type Stats,
   usedBy,
 } from "@/src/features/history/model/stats.ts";
-import type { ListedVolume } from "@/src/features/volumes/inventory/volume_list.model.ts";
+import {
+  dataOf,
+  type ListedVolume,
+  sizeOfData,
+} from "@/src/features/volumes/inventory/volume_list.model.ts";
 import type { ListOptions, ListShape } from "./render/list.ts";
 import { bytesText } from "./render/text.ts";
 import type { VerbContext } from "./verb.ts";

@@ -3,7 +3,7 @@ import type { ListedFloating } from "@/src/features/floating/model/floating.ts";
 import { floatingAddressFor } from "@/src/features/floating/model/held.ts";
 import type { NodeRow, ServiceRow, TaskRow } from "@/src/api/ui/rows.ts";
 import type { ListedJob } from "@/src/features/jobs/listed_job.model.ts";
-import type { DeploymentResult } from "@/src/features/stacks/records/model/stack.ts";
+import type { DeploymentResult } from "@/src/model/stacks/versions.ts";
 import type { AppStatus } from "@/src/features/stacks/status/app_status.model.ts";
 import { type Finding, withResult } from "@/src/features/stacks/records/model/finding.ts";
 import type { ServiceUpdates } from "@/src/features/updates/newer_images/model/outdated.ts";

@@ -19,7 +19,7 @@ import type { StandbyPartFeature } from "../roles/manager/cluster_work.ts";
 import type { StuckMoveFeature } from "../model/stacks/stuck_move.ts";
 import type { HomeFeature } from "../model/stacks/project_home.ts";
 import type { StandbyFeature } from "../model/stacks/standby.ts";
-import type { VersionFeature } from "../model/stacks/abandoned_version.ts";
+import type { VersionFeature } from "../model/stacks/versions.ts";
 import type { SightFeature } from "../model/access/sight.ts";
 import type { TokenFeature } from "../api/access/identify.ts";
 import type { GuardingFeature } from "../model/domains/file_spec.ts";

@@ -1,11 +1,9 @@
+import { amountText, type Stats, usedBy } from "@/src/features/history/model/stats.ts";
 import {
-  amountText,
   dataOf,
+  type ListedVolume,
   sizeOfData,
-  type Stats,
-  usedBy,
-} from "@/src/features/history/model/stats.ts";
-import type { ListedVolume } from "@/src/features/volumes/inventory/volume_list.model.ts";
+} from "@/src/features/volumes/inventory/volume_list.model.ts";
 import { getJson } from "../api.ts";
 import { bytes, cpus } from "../format.ts";
 import { useLoaded } from "../hooks.ts";

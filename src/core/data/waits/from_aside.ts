@@ -2,7 +2,7 @@
 import { slotName } from "../../../model/tasks/task.ts";
 import type { AsideData, Volume } from "../../../model/data/volume.ts";
 import { kinship } from "../../../model/data/volume_backup.ts";
-import { abandonedVersionAt } from "../../../model/stacks/abandoned_version.ts";
+import { abandonedVersionAt } from "../../../model/stacks/versions.ts";
 import { companions } from "../failover/companions.ts";
 import { placeOn, slotsWithDataOn } from "../location/places.ts";
 import { STACK_LABEL } from "../location/task_data.ts";

@@ -2,7 +2,6 @@
 import type { Migration } from "@/src/core/control/migrations.ts";
 import { putProtection } from "@/src/core/control/protections.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
-import { carriedSpec } from "@/src/features/stacks/protection/model/carryover.ts";
 import { type Claim, claimOf, restrictionsOf } from "@/src/model/domains/protected_domains.ts";
 import { domainsIfValid, domainsIn } from "@/src/model/domains/service_domains.ts";
 import { domainName } from "@/src/model/domains/domain.ts";
@@ -21,7 +20,9 @@ export const protectionMigrations: readonly Migration[] = [
     to: 8,
     table: "carryover",
     convert(tx, row) {
-      const domains = domainsIfValid(() => domainsIn(carriedSpec(row), { traefik: true }));
+      const TaskTemplate = { ContainerSpec: { Labels: row.ContainerLabels } };
+      const spec = { Name: row.ID, Labels: row.Labels, TaskTemplate };
+      const domains = domainsIfValid(() => domainsIn(spec, { traefik: true }));
       addNames(tx, { Stack: row.Stack, Service: row.ID, domains });
     },
   },

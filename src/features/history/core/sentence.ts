@@ -1,5 +1,5 @@
 import { dataTitle } from "@/src/model/data/task_data.ts";
-import type { DeploymentResult, VersionCause } from "@/src/features/stacks/records/model/stack.ts";
+import type { DeploymentResult, VersionCause } from "@/src/model/stacks/versions.ts";
 import type { News } from "../model/happening.ts";
 import { withShortDigest } from "@/src/model/images/image_digest.ts";
 

@@ -3,7 +3,7 @@ import { type Infer, int, list, obj, oneOf, opt, str } from "@/src/model/json.ts
 import { metaFields } from "@/src/model/meta.ts";
 import type { StoredFeature, TableName } from "@/src/model/objects.ts";
 import type { Applied, View } from "@/src/model/view.ts";
-import { RESULTS, VersionCause } from "@/src/features/stacks/records/model/stack.ts";
+import { RESULTS, VersionCause } from "@/src/model/stacks/versions.ts";
 
 /** These can repeat every few seconds, so they are counted and have a limit of their own. */
 export const TASK_KINDS = ["crashed", "unstarted", "unhealthy", "interrupted"] as const;

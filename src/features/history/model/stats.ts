@@ -1,5 +1,4 @@
 /** What the apps and nodes use now. CPU is in billionths of a CPU, and all else in bytes. */
-import type { ListedVolume } from "@/src/features/volumes/inventory/volume_list.model.ts";
 
 export interface Used {
   readonly Cpu: number;
@@ -43,7 +42,7 @@ export interface Amount {
   readonly isUnmeasured?: boolean;
 }
 
-function amount(known: readonly number[], isPartial: boolean): Amount {
+export function amount(known: readonly number[], isPartial: boolean): Amount {
   const value = isPartial && known.length === 0 ? undefined : known.reduce((a, b) => a + b, 0);
   return { value, isPartial };
 }
@@ -62,15 +61,3 @@ export function usedBy(services: readonly ServiceStats[], what: keyof Used): Amo
   const isMissing = services.some(({ Missing }) => Missing.length > 0);
   return { ...amount(known, isUnmeasured || isMissing), isUnmeasured };
 }
-
-/** The volumes and folders that these services need, also while they are stopped. */
-export function dataOf(all: readonly ListedVolume[], services: readonly { Name: string }[]) {
-  const names = new Set(services.map(({ Name }) => Name));
-  return all.filter(({ Slots = [], Tasks, Missing, Removed }) =>
-    !Missing && !Removed &&
-    [...Slots, ...Tasks].some((slot) => names.has(slot.slice(0, slot.lastIndexOf("."))))
-  );
-}
-
-export const sizeOfData = (data: readonly ListedVolume[]): Amount =>
-  amount(data.flatMap(({ Bytes }) => Bytes ?? []), data.some(({ Bytes }) => Bytes === undefined));

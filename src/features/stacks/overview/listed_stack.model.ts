@@ -1,5 +1,6 @@
 /** A stack and its versions as clients read them. */
-import type { DeploymentResult, Stack, VersionCause } from "../records/model/stack.ts";
+import type { Stack } from "../records/model/stack.ts";
+import type { DeploymentResult, VersionCause } from "@/src/model/stacks/versions.ts";
 import type { Finding } from "../records/model/finding.ts";
 import type { KeptData } from "../data/model/kept_data.ts";
 import type { Origin } from "../versions/model/origin.ts";

@@ -4,7 +4,8 @@
  * to read them.
  */
 import { bool, type Infer, int, labels, list, map, obj, opt, str } from "@/src/model/json.ts";
-import { Goal, sourceFields, Stack, VersionCause } from "../records/model/stack.ts";
+import { Goal, sourceFields, Stack } from "../records/model/stack.ts";
+import { VersionCause } from "@/src/model/stacks/versions.ts";
 import { Originals } from "@/src/model/project_files/originals_schema.ts";
 import { FileStandby } from "@/src/model/stacks/standby.ts";
 import { Write } from "../writes/write.model.ts";

@@ -11,7 +11,7 @@ import { type CopiedSet, copiedSets } from "@/src/core/data/failover/copied_sets
 import { slotsWithDataOn } from "@/src/core/data/location/places.ts";
 import { dataNote } from "@/src/core/data/waits/data_flaws.ts";
 import { nameOfNode, nameOfPlace } from "@/src/core/data/waits/phrases.ts";
-import { isFormerFolder } from "@/src/features/stacks/data/model/former_folders.ts";
+import { isFormerFolder } from "../inventory/former_folders.model.ts";
 import { boundVolumes } from "../inventory/core/aliases.ts";
 import { dataOutlook } from "../standby/core/data_outlook.ts";
 import { slotsInNeed } from "@/src/core/data/location/slots_in_need.ts";

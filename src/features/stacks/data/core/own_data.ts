@@ -16,7 +16,7 @@ import type { View } from "@/src/model/view.ts";
 import type { Volume, VolumePlace, VolumeUser } from "@/src/model/data/volume.ts";
 import type { KeptData } from "../model/kept_data.ts";
 import { stackOf } from "../../records/core/stack_services.ts";
-import { isFormerFolder } from "../model/former_folders.ts";
+import { isFormerFolder } from "@/src/features/volumes/inventory/former_folders.model.ts";
 import { versionInUse } from "../../versions/model/stack_lookups.ts";
 
 export const wasUsedBy = (view: View, stack: string, { Users = [] }: VolumePlace): boolean =>

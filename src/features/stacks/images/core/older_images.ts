@@ -6,10 +6,7 @@ import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
 import { hasRun, historyOf } from "../../versions/core/history.ts";
 import { hasCheckpoint } from "@/src/features/updates/job/model/update.ts";
-import {
-  compareVersions,
-  tagVersion,
-} from "@/src/features/updates/newer_images/model/tag_version.ts";
+import { compareVersions, tagVersion } from "@/src/model/images/tag_version.ts";
 import type { Version } from "../../records/model/stack.ts";
 import { fileBehindEdit, type OlderImage } from "./files_behind.ts";
 import { changesTag, type ImageChange, imageChanges, tagOf } from "./image_history.ts";

@@ -14,6 +14,7 @@ import { StuckMove } from "@/src/model/stacks/stuck_move.ts";
 import { AppStandby, FileStandby } from "@/src/model/stacks/standby.ts";
 import { CloneMark } from "@/src/model/stacks/clone.ts";
 import { ChosenNode } from "@/src/model/ports/chosen_node.ts";
+import { RESULTS, VersionCause } from "@/src/model/stacks/versions.ts";
 
 /** The volume or folder behind a mount whose source the compose file does not spell out. */
 const StackData = obj({
@@ -142,13 +143,6 @@ export const sourceFields = {
 const Source = obj(sourceFields);
 export type Source = Infer<typeof Source>;
 
-/**
- * Why a version brings back an earlier one. `undo`: fleet has undone a safe update. `rollback`: a
- * person has gone back, with or without the data. `restore`: a person has restored a backup.
- */
-export const VersionCause = oneOf(["undo", "rollback", "restore"]);
-export type VersionCause = Infer<typeof VersionCause>;
-
 export const Version = obj({
   ...metaFields,
   Stack: str,
@@ -198,21 +192,6 @@ export const Version = obj({
   Aborted: opt(str),
 });
 export type Version = Infer<typeof Version>;
-
-/**
- * The results of a deployment. Each one but `deploying` is a "verdict". `converged` is success.
- * `aborted`: a build failed or the file was refused, so nothing changed. `replaced`: the next
- * deployment came before a verdict.
- */
-export const RESULTS = [
-  "deploying",
-  "converged",
-  "failed",
-  "aborted",
-  "replaced",
-  "cancelled",
-] as const;
-export type DeploymentResult = typeof RESULTS[number];
 
 /**
  * The state of the services that a client waits for. `fleet up -d` waits for `started`, `fleet up`

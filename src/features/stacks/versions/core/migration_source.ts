@@ -13,9 +13,9 @@ import {
   type Deployment,
   type Progress,
   recordId,
-  RESULTS,
   type Version,
 } from "../../records/model/stack.ts";
+import { RESULTS } from "@/src/model/stacks/versions.ts";
 import { timeMs, timeText } from "@/src/model/meta.ts";
 import { VERSION_LABEL } from "@/src/model/stacks/stack_version.ts";
 import { dataText } from "../../records/core/data_text.ts";

@@ -3,7 +3,7 @@
  * app's data, so fleet takes it only if a person asks.
  */
 import type { Content } from "../model/tag.ts";
-import { isDated } from "../model/tag_version.ts";
+import { isDated } from "@/src/model/images/tag_version.ts";
 
 /** These databases change their files with the second number, too. */
 export const TWO_NUMBER_MAJORS = ["mariadb", "mysql", "mongo"];

@@ -9,7 +9,7 @@ import {
   isDated,
   type TagVersion,
   tagVersion,
-} from "../model/tag_version.ts";
+} from "@/src/model/images/tag_version.ts";
 import { majorOf, programOf } from "./major_versions.ts";
 
 /** The lists are short, because learning a candidate's build date can cost a pull. */

@@ -17,7 +17,7 @@ import { slotName, type Task } from "@/src/model/tasks/task.ts";
 import { cleanPath, commonMounts, isFolder, writtenSources } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Volume, VolumePlace, VolumeUser } from "@/src/model/data/volume.ts";
-import { isFormerFolder } from "@/src/features/stacks/data/model/former_folders.ts";
+import { isFormerFolder } from "../former_folders.model.ts";
 import { storedStack } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import { placeOn } from "@/src/core/data/location/places.ts";
 import { linkedOut } from "@/src/core/data/location/real_paths.ts";

@@ -7,7 +7,7 @@ import { isFolder } from "@/src/model/data/task_data.ts";
 import type { Volume, VolumePlace } from "@/src/model/data/volume.ts";
 import { servicesMounting } from "@/src/model/relations.ts";
 import type { View } from "@/src/model/view.ts";
-import { storedStack, versionInUse } from "../../versions/model/stack_lookups.ts";
+import { storedStack, versionInUse } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 
 /** Whether nothing is left at this path on the place's node, and all its apps have moved on. */
 export function isFormerFolder(view: View, volume: Volume, place: VolumePlace): boolean {
