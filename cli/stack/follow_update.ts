@@ -1,4 +1,5 @@
 /** Prints the steps and the result of a safe update. */
+import { withCause } from "@/src/base/errors.ts";
 import { printable, printableLine } from "@/src/base/printable.ts";
 import { stackPath, updateSource } from "@/src/features/stacks/deploy/deployments.client.ts";
 import type { Deployment } from "@/src/features/stacks/records/model/stack.ts";
@@ -71,7 +72,7 @@ function updateJob(
     { stack: job.Stack, id },
     (now) =>
       now.Problem
-        ? problem(printableLine(`The way back waits: ${now.Problem}`))
+        ? problem(printableLine(withCause("The way back waits", now.Problem)))
         : step(stepText(now)),
   );
   return { ...source, title: jobTitle(job), jobs: () => [job] };

@@ -1,5 +1,5 @@
+import { FleetError, withCause } from "@/src/base/errors.ts";
 import { humanDuration, NS_PER_MS, parseDuration } from "@/src/base/duration.ts";
-import { FleetError } from "@/src/base/errors.ts";
 import { printable, printableLine } from "@/src/base/printable.ts";
 import { stackDetails, stackPath } from "@/src/features/stacks/deploy/deployments.client.ts";
 import {
@@ -198,7 +198,7 @@ function printStatus(context: VerbContext, status: UpdateStatus | undefined): vo
   const { Always, Exclude, Schedule, Zone = "UTC", MinAgeMs = DEFAULT_MIN_AGE_MS } = Settings;
   const age = humanDuration(MinAgeMs).toLowerCase();
   const rows = {
-    "Now": Job && (Job.Problem ? `the way back waits: ${Job.Problem}` : stepText(Job)),
+    "Now": Job && (Job.Problem ? withCause("the way back waits", Job.Problem) : stepText(Job)),
     "Safe updates": Always ? "every deployment" : "fleet stack update and fleet up --safe",
     "Schedule": Schedule
       ? `${Schedule} (${Zone}), for images that fleet has known for ${age}`

@@ -1,4 +1,4 @@
-import { FleetError } from "@/src/base/errors.ts";
+import { FleetError, withCause } from "@/src/base/errors.ts";
 import { longPauseText } from "@/src/features/volumes/freeze/long_pause.model.ts";
 import { lossText } from "@/src/features/backups/records/model/losses.ts";
 import { missingText } from "@/src/features/backups/records/model/missing_parts.ts";
@@ -64,5 +64,5 @@ function withLikelyReason(name: string): string {
   const why = isFolder(name)
     ? "it is shared between nodes, or a global service mounts it"
     : "it has a driver or a file system of its own";
-  return `${dataTitle(name)} is not in the backup: ${why}`;
+  return withCause(`${dataTitle(name)} is not in the backup`, why);
 }

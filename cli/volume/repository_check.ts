@@ -1,5 +1,5 @@
 /** Follows a check or a repair of the whole repository, and tells what checks have found. */
-import { FleetError } from "@/src/base/errors.ts";
+import { FleetError, withCause } from "@/src/base/errors.ts";
 import { type JobSource, untilEnded } from "@/src/client/until_ended.ts";
 import {
   affectedText,
@@ -34,7 +34,7 @@ export async function runCheck(
     (signal) => untilEnded(source, env, signal),
   );
   if (Answer?.Problem === undefined) return Last;
-  throw new FleetError("unavailable", `the ${title} did not finish: ${Answer.Problem}`);
+  throw new FleetError("unavailable", withCause(`the ${title} did not finish`, Answer.Problem));
 }
 
 export function warnOfDamage({ warn }: VerbContext, damage: Damage): void {

@@ -50,13 +50,11 @@ const CHAIN = new RegExp(`([a-z]|\\w \\w+ \\$\\{[^}]*\\})${CAUGHT.source}`);
 const SINGLE = /(`error|cannot be (read|created)|cannot (read|create) \S+): \$\{/;
 /** Docker's own texts, which its clients and their users' scripts match. */
 const DOCKERS = /from daemon: |Error grabbing logs: |toomanyrequests: |Failed to remove /;
-/** These folders still join errors with colons. */
-const UNCHECKED = /^src\/features\/(backups|volumes|updates|stacks\/(verdict|status))\//;
 
 Deno.test("a message adds a cause only through withCause", async () => {
   const chains = (await sourceLines(["cli", "src"]))
     .filter((line) => CHAIN.test(line))
-    .filter((line) => ![SINGLE, DOCKERS, UNCHECKED].some((exempt) => exempt.test(line)));
+    .filter((line) => ![SINGLE, DOCKERS].some((exempt) => exempt.test(line)));
   assert.deepEqual(chains, []);
 });
 

@@ -2,7 +2,7 @@
  * The steps of a backup on the node that has the data, and the node's other work with restic: it
  * opens the repository, and lists and verifies snapshots. The leader requests each step.
  */
-import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
+import { FleetError, kindOf, withCause } from "@/src/base/errors.ts";
 import { NewestWins } from "@/src/base/newest_wins.ts";
 import type { CommandMoment } from "./save/backup_labels.model.ts";
 import type { RepositoryAccess } from "./repository/model/backup_repository.ts";
@@ -199,7 +199,7 @@ export class NodeBackups {
       if (signal.aborted) throw error;
       throw new FleetError(
         kindOf(error),
-        `snapshot ${snapshot} cannot be read: ${messageOf(error)}`,
+        withCause(`snapshot ${snapshot} cannot be read`, error),
         { facts: { isUnread: true } },
       );
     }

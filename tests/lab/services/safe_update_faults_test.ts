@@ -44,9 +44,9 @@ Deno.test("no fault during an update loses an acknowledged row", async (t) => {
       await sh(h2, 'umount "$1"; rm "$0/filler"; sync -f "$0"', volumesOf(h2), own);
       assert.match(
         stderr,
-        /nothing was changed: h2: a checkpoint of .* needs \d+ MB, and its disk has \d+ MB free/,
+        /nothing was changed; h2: a checkpoint of .* needs \d+ MB, and its disk has \d+ MB free/,
       );
-      assert.match(planned.stderr, /will change nothing: h2: a checkpoint of /);
+      assert.match(planned.stderr, /will change nothing, because of h2[:;] a checkpoint of /);
       assert.equal((await shop.status())?.Last?.ClosedMs, undefined);
       await isWhole();
     });

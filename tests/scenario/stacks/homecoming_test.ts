@@ -285,7 +285,7 @@ Deno.test("a drain moves no data of an app without a standby", async () => {
 Deno.test("an app that cannot leave a drained node keeps running, and says why", async () => {
   const services = { ...WEB, db: `volumes: [a:/d], ${on("n2")}` };
   const app = await App.start(services, { hasStandby: true });
-  assert.match(app.drainLines("n2").join(), /^cannot leave the node: .*constraint|hostname==n2/);
+  assert.match(app.drainLines("n2").join(), /^cannot leave the node[:;] .*constraint|hostname==n2/);
   const before = app.running();
   app.offer("n2", "drain");
   await app.run();

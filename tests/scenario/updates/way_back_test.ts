@@ -118,7 +118,10 @@ Deno.test("the dry run of a safe update warns if its checkpoint lacks room", asy
         if (what === "checkpoint-room") throw new FleetError(kind, "the node's reason");
       };
     failWith("invalid");
-    assert.match((await dryRun()).Warnings.join(), /will change nothing: .*the node's reason/);
+    assert.match(
+      (await dryRun()).Warnings.join(),
+      /will change nothing, because of .*the node's reason/,
+    );
     failWith("timeout");
     assert.match((await dryRun()).Warnings.join(), /is not checked yet/);
   }

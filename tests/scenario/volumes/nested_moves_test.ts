@@ -163,7 +163,7 @@ Deno.test("data that no node can take names the reason", async () => {
   const cluster = await new Cluster().up({ arr });
   assert.throws(
     () => cluster.perform("volume.move", { name: "/srv/lib", isForDrain: true }),
-    /no other node can take \/srv\/lib: .*node.id==n1.* n2/,
+    /no other node can take \/srv\/lib[:;] .*node.id==n1.* n2/,
   );
 });
 

@@ -2,6 +2,7 @@
  * Reads the state of a volume's backups from its record: the newest good backup, a failed or
  * overdue one, and the tasks that a running job keeps stopped.
  */
+import { withCause } from "../../../base/errors.ts";
 import { cronRule } from "../../../model/services/cron_rule.ts";
 import { minuteText, timeMs, timeText } from "../../../model/meta.ts";
 import { slotName, type Task } from "../../../model/tasks/task.ts";
@@ -86,7 +87,9 @@ export function oldRepositoryWarning(
 export function backupTrouble(view: View, volume: Volume, nowMs: number): string | undefined {
   const { BackupPlan: plan, LastBackup } = volume;
   const job = reservationOf(volume);
-  if (LastBackup?.Problem !== undefined) return `the last backup failed: ${LastBackup.Problem}`;
+  if (LastBackup?.Problem !== undefined) {
+    return withCause("the last backup failed", LastBackup.Problem);
+  }
   const failed = failedBackup(volume);
   if (failed) return `the last backup of one node's data failed: ${failed.Problem}`;
   const isBackupRunning = job?.Kind === "backup" && !job.Waits;

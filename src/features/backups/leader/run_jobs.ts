@@ -2,8 +2,8 @@
  * Hands the backups, restores and checks of snapshots to a runner, and orders the backups that are
  * due. It also decides whether a backup may end with "tidying", the removal of old snapshots.
  */
+import { factsOf, messageOf, withCause } from "@/src/base/errors.ts";
 import { sleep, untilBeat } from "@/src/base/clock.ts";
-import { factsOf, messageOf } from "@/src/base/errors.ts";
 import { dueBackups, isBackupDue } from "../schedules/core/due_backups.ts";
 import { dueStacks } from "../schedules/core/stack_schedules.ts";
 import { clusterOf } from "@/src/model/view.ts";
@@ -191,7 +191,7 @@ export class VolumeBackups {
     try {
       await removeOldBackups({ run, nodeId, signal }, request, repository);
     } catch (error) {
-      if (!tidying.signal.aborted) return `old snapshots stay: ${messageOf(error)}`;
+      if (!tidying.signal.aborted) return withCause("old snapshots stay", error);
     }
   }
 }

@@ -2,7 +2,7 @@
  * Saves, lists and fetches the snapshots that a recovery needs besides the volumes: the cluster's
  * state, and the images that only its registry has.
  */
-import { FleetError } from "@/src/base/errors.ts";
+import { FleetError, withCause } from "@/src/base/errors.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import type { KeepRules } from "@/src/model/data/volume_backup.ts";
 import { IMAGE_FILES } from "@/src/features/images/model/image.ts";
@@ -165,7 +165,7 @@ export class ClusterSnapshots {
         }
       }).catch((error: Error) => {
         signal.throwIfAborted();
-        problems.push(`an image cannot be restored: ${error.message}`);
+        problems.push(withCause("an image cannot be restored", error));
       });
     }
     return { files: [...files], problems };

@@ -2,7 +2,7 @@
  * Asks a node to write the missing files of a project's folder, such as its compose file, and turns
  * the answer into a note for the person. A stack's restore and a recovery both use this.
  */
-import { messageOf } from "@/src/base/errors.ts";
+import { withCause } from "@/src/base/errors.ts";
 import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
 import type { ArgsOf } from "@/src/model/calls/node_call.ts";
 import { NO_COPY } from "@/src/model/project_files/originals.ts";
@@ -62,7 +62,7 @@ export async function returnProject(
     return { ...(note && { note }), isVouched: plan.isVouched, written };
   } catch (error) {
     connection.signal.throwIfAborted();
-    return { note: `${files} are not written: ${messageOf(error)}`, hasFailed: true };
+    return { note: withCause(`${files} are not written`, error), hasFailed: true };
   }
 }
 

@@ -2,7 +2,7 @@
  * Asks the nodes whether they have room for a checkpoint, for the dry run of an update. The update
  * itself checks again before it stops the app.
  */
-import { kindOf, messageOf } from "@/src/base/errors.ts";
+import { kindOf, withCause } from "@/src/base/errors.ts";
 import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
 import { nodeName } from "@/src/model/nodes/node.ts";
 import type { CheckpointShare } from "./checkpoint.model.ts";
@@ -33,8 +33,8 @@ async function askNode(
   } catch (error) {
     signal.throwIfAborted();
     if (kindOf(error) === "invalid") {
-      return `this update will change nothing: ${nodeName(node)}: ${messageOf(error)}`;
+      return withCause(`this update will change nothing, because of ${nodeName(node)}`, error);
     }
-    return `the room on ${nodeName(node)} is not checked yet: ${messageOf(error)}`;
+    return withCause(`the room on ${nodeName(node)} is not checked yet`, error);
   }
 }

@@ -2,6 +2,7 @@
  * The problems of single volumes, for `fleet doctor` and the dashboard: tasks without their data,
  * late standby copies, and a policy that lets tasks start without their data.
  */
+import { withCause } from "@/src/base/errors.ts";
 import type { ListedVolume } from "../inventory/volume_list.model.ts";
 import { failoverProblems } from "../standby/core/failover_problems.ts";
 import { copyLossProblems } from "../standby/core/loss_problems.ts";
@@ -134,6 +135,6 @@ function* leaseProblems(
     ...warningAbout(Name, "inspect"),
     Kind: "volume-copy",
     Title: "No automatic failover",
-    Sentence: `there is no automatic failover, because ${Node} got no lease: ${why}`,
+    Sentence: withCause(`there is no automatic failover, because ${Node} got no lease`, why),
   };
 }

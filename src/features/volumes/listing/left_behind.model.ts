@@ -2,6 +2,7 @@
  * The warnings that people get before they drain or remove a node with data: which data stays
  * there, and what its services then do. The dashboard loads this file, so it imports no schema.
  */
+import { withCause } from "@/src/base/errors.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
 import type { DrainMove, ListedVolume } from "../inventory/volume_list.model.ts";
 import { dataTitle } from "@/src/model/data/data_title.ts";
@@ -41,9 +42,9 @@ export function drainMoveText(move: DrainMove): string {
     case "waits":
       return "moves with all its data, after the job that runs now";
     case "retries":
-      return `moves at the next try; the last one failed: ${move.Problem}`;
+      return withCause("moves at the next try; the last one failed", move.Problem);
     case "stays":
-      return `cannot leave the node: ${move.Problem}`;
+      return withCause("cannot leave the node", move.Problem);
   }
 }
 

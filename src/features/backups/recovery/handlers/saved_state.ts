@@ -3,10 +3,10 @@
  * fetch what the cluster needs at its start. There is no cluster yet, so this node runs restic
  * itself.
  */
+import { FleetError, withCause } from "@/src/base/errors.ts";
 import type { Backend } from "@/src/api/backend.ts";
 import { nodeLink, SELF } from "@/src/api/node_answer.ts";
 import { concatBytes } from "@/src/base/concat_bytes.ts";
-import { FleetError, messageOf } from "@/src/base/errors.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import type { Salvage } from "../core/total_loss.ts";
 import { BACKUP_CALLS, STATE_CALLS } from "../../repository/model/backup_calls.ts";
@@ -68,7 +68,7 @@ export async function openState(
       return { found, file, view, access: { ...access, ...identityOf(clusterOf(view)!) } };
     } catch (error) {
       signal.throwIfAborted();
-      Warnings.push(`the state ${Snapshot.ID} of ${Snapshot.Time} is skipped: ${messageOf(error)}`);
+      Warnings.push(withCause(`the state ${Snapshot.ID} of ${Snapshot.Time} is skipped`, error));
     }
   }
   const [firstFailure] = Warnings;

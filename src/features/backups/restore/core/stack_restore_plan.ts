@@ -2,6 +2,7 @@
  * Plans `fleet stack restore`: it decides on which nodes the backup's data goes, and collects the
  * lines and warnings that the person reads before consenting.
  */
+import { withCause } from "@/src/base/errors.ts";
 import { placeOfSlot } from "@/src/core/data/location/places.ts";
 import { nameOfNode, nameOfPlace } from "@/src/core/data/waits/phrases.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
@@ -55,7 +56,9 @@ export function planStackRestore(
 }
 
 const nothingToRestore = ([reason]: readonly string[]): string =>
-  reason === undefined ? "no ready node can take any of the data" : `nothing to restore: ${reason}`;
+  reason === undefined
+    ? "no ready node can take any of the data"
+    : withCause("nothing to restore", reason);
 
 function warnIfDown({ Stack, State }: StackRecord): string[] {
   if (State.Services.length > 0) return [];

@@ -2,9 +2,9 @@
  * Asks nodes whether their disks have room for a restore or a recovery, so that
  * the plan can warn or refuse. Nothing changes here, and each job checks again before tasks stop.
  */
+import { withCause } from "@/src/base/errors.ts";
 import type { Backend } from "@/src/api/backend.ts";
 import { nodeLink, SELF } from "@/src/api/node_answer.ts";
-import { messageOf } from "@/src/base/errors.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import { timeText } from "@/src/model/meta.ts";
 import { type RestoredPart, type RestoreJob, restoreShares } from "../core/restore_shares.ts";
@@ -78,6 +78,6 @@ export async function roomForRecovery(
     const { Warnings, Overwrites } = roomPlan(results);
     return Warnings.concat(Overwrites ? `${Overwrites}: make room, or add --overwrite` : []);
   } catch (error) {
-    return [`this machine cannot take all data of the repository: ${messageOf(error)}`];
+    return [withCause("this machine cannot take all data of the repository", error)];
   }
 }

@@ -2,6 +2,7 @@
  * Reports the stacks whose backup has failed, lacks some data or is overdue, and the restores that
  * are stuck.
  */
+import { withCause } from "@/src/base/errors.ts";
 import { lateness, oldRepositoryWarning } from "@/src/core/data/jobs/backup_state.ts";
 import { nodesOf } from "@/src/core/problems/absent_nodes.ts";
 import type { Figure } from "@/src/model/metrics/figure.ts";
@@ -22,7 +23,9 @@ const MAX_SERIES = 2_000;
 /** Why the stack's backup has failed, is partial or is overdue. Undefined if all is well. */
 export function stackTrouble(view: View, stack: string, nowMs: number): string | undefined {
   const { LastBackup, GoodBackup } = view.get("backup", stack) ?? {};
-  if (LastBackup?.Problem !== undefined) return `the last backup failed: ${LastBackup.Problem}`;
+  if (LastBackup?.Problem !== undefined) {
+    return withCause("the last backup failed", LastBackup.Problem);
+  }
   if (LastBackup?.Missing) return `the last backup ${missingText(LastBackup.Missing)}`;
   const job = jobOfStack(view, stack);
   const isBackupRunning = job?.Kind === "backup" && job.Phase !== "wait";
@@ -57,7 +60,7 @@ function* stuckRestores(view: View): Iterable<Problem> {
       Kind: "stack-restore",
       Severity: "error",
       Title: "A restore is stuck",
-      Sentence: `its services stay stopped until its restore has ended: ${job.Problem}`,
+      Sentence: withCause("its services stay stopped until its restore has ended", job.Problem),
       WayOut: job.Aside === undefined
         ? `fleet stack restore --backup ${job.Backup} ${stack}`
         : `fleet volume restore ${shellWord(`${job.Parts[0]!.Name}@${job.Aside}`)}`,

@@ -1,4 +1,5 @@
 /** The problems and metrics of the backups of single volumes, for `fleet doctor` and the dashboard. */
+import { withCause } from "@/src/base/errors.ts";
 import {
   backupTrouble,
   failedBackup,
@@ -40,7 +41,7 @@ function checkProblem(view: View, { ID, LastCheck }: Volume): Problem | undefine
     ...warningAbout(ID, "check"),
     Kind: "volume-backup",
     Title: "A backup cannot be read",
-    Sentence: `the last check failed: ${LastCheck.Problem}`,
+    Sentence: withCause("the last check failed", LastCheck.Problem),
   };
 }
 

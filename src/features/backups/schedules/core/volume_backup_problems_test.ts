@@ -30,7 +30,7 @@ Deno.test("a backup that a check could not read is a problem, even after a newer
   const after = (Problem?: string, Reason?: string) =>
     withBackup({ LastCheck: { At: ago(600), Problem, Reason } });
   assert.deepEqual(after("snapshot 1a cannot be read: damaged", "unread").said, [
-    "warning volume-backup: the last check failed: snapshot 1a cannot be read: damaged",
+    "warning volume-backup: the last check failed; snapshot 1a cannot be read: damaged",
   ]);
   assert.deepEqual([after().said, after("it was cancelled").said], [[], []]);
   const LastCheck = { At: ago(600), Problem: "in other words", Reason: "unread" };

@@ -2,6 +2,7 @@
  * The sentences in which the command line, the dashboard and notifications describe a safe update:
  * its current step, and its result.
  */
+import { withCause } from "@/src/base/errors.ts";
 import { findingsText, withResult } from "@/src/features/stacks/records/model/finding.ts";
 import { uncoveredText } from "@/src/features/backups/save/uncovered.model.ts";
 import type { UpdateResult, UpdateStatus } from "./update.ts";
@@ -34,13 +35,13 @@ export function resultText(result: UpdateResult): string {
     case "updated":
       return updatedText(result);
     case "unchanged":
-      return `nothing was changed: ${reason}`;
+      return withCause("nothing was changed", reason);
     case "undone":
       return `the update was undone, and ${wayBackText(result)}: ${reason}${
         Note ? `; ${Note}` : ""
       }`;
     case "failed":
-      return `the update has failed, and was not undone: ${reason}`;
+      return withCause("the update has failed, and was not undone", reason);
     case "rolled-back":
       return Note ? `${wayBackText(result)} (${Note})` : wayBackText(result);
   }

@@ -2,6 +2,7 @@
  * What fleet tells people unasked about newer images: a notification when checks have found some,
  * and a problem when the checks of a registry have failed for days.
  */
+import { withCause } from "@/src/base/errors.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import type { Notice, Problem } from "@/src/model/problem.ts";
 import { registryOf } from "@/src/model/images/registry_login.ts";
@@ -62,7 +63,10 @@ function failingCheckProblem(registry: string, example: Tag): Problem {
     Severity: "notice",
     Title: "Newer images are not found",
     Subject: `registry ${registry}`,
-    Sentence: `checks of ${example.ID} have failed for ${FAILING_DAYS} days or more: ${reason}`,
+    Sentence: withCause(
+      `checks of ${example.ID} have failed for ${FAILING_DAYS} days or more`,
+      reason,
+    ),
     WayOut: "try again with fleet stack outdated --refresh, which names all such images",
   };
 }

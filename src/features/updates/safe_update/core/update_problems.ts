@@ -2,6 +2,7 @@
  * The problems that safe updates add to `fleet doctor`, the dashboard and notifications: an undo
  * that is stuck, an update that has failed, and an update whose checkpoint lacked some data.
  */
+import { withCause } from "@/src/base/errors.ts";
 import type { Action, Problem } from "@/src/model/problem.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import type { View } from "@/src/model/view.ts";
@@ -66,7 +67,7 @@ function stuckProblem(stack: string, reason: string): Problem {
     Kind: "update-stuck",
     Severity: "error",
     Title: "A way back is stuck",
-    Sentence: `it stays closed, because its checkpoint cannot be restored: ${reason}`,
+    Sentence: withCause("it stays closed, because its checkpoint cannot be restored", reason),
     WayOut: `mend that; or fleet stack cancel ${stack} gives up, and removes its services`,
     Actions: [actionOn(stack, "Give up…", "cancel")],
   };

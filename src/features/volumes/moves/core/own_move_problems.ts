@@ -2,6 +2,7 @@
  * The problems of apps that do not run where they should: they are away from their home, the
  * leader cannot move them for a drain or a return, or a service has not followed the rest.
  */
+import { withCause } from "@/src/base/errors.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
 import {
   type AwayFromHome,
@@ -135,7 +136,10 @@ function stuckReturnProblem(app: string, state: AwayFromHome, stuck: StuckMove):
     Kind: "app-move",
     Severity: "warning",
     Title: "An app cannot return to its home",
-    Sentence: `it cannot return from ${runsOn.name} to its home ${home.name}: ${stuck.Problem}`,
+    Sentence: withCause(
+      `it cannot return from ${runsOn.name} to its home ${home.name}`,
+      stuck.Problem,
+    ),
     WayOut: `${whatFollows(stuck)}; to try it now: ${moveCommand(app, home.name)}`,
   };
 }
@@ -146,7 +150,7 @@ function stuckDrainProblem(app: string, stuck: StuckMove): Problem {
     Kind: "app-move",
     Severity: "warning",
     Title: "An app cannot leave its drained node",
-    Sentence: `it cannot leave its drained node: ${stuck.Problem}`,
+    Sentence: withCause("it cannot leave its drained node", stuck.Problem),
     WayOut: `${whatFollows(stuck)}; make the node active again, or run: ` +
       `fleet stack move ${shellWord(app)} NODE`,
   };

@@ -2,7 +2,7 @@
  * Starts a move of a volume or folder. Starting only checks the request and stores the move in the
  * volumes' records.
  */
-import { FleetError } from "@/src/base/errors.ts";
+import { FleetError, withCause } from "@/src/base/errors.ts";
 import { timeText } from "@/src/model/meta.ts";
 import { type Node, nodeName } from "@/src/model/nodes/node.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
@@ -98,5 +98,8 @@ function bestTarget(view: View, name: string, from: string): Node {
   const best = moveTarget(view, name, from);
   if (best) return best;
   const reason = whyNoMoveTarget(view, name, from);
-  throw new FleetError("unavailable", `no other node can take ${dataTitle(name)}: ${reason}`);
+  throw new FleetError(
+    "unavailable",
+    withCause(`no other node can take ${dataTitle(name)}`, reason),
+  );
 }

@@ -1,5 +1,5 @@
 /** The dry run of a replacement of data, for the plan that a person sees before the job starts. */
-import { messageOf } from "@/src/base/errors.ts";
+import { messageOf, withCause } from "@/src/base/errors.ts";
 import { isTemporary } from "@/src/base/retry.ts";
 import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
 import { type Node, nodeName } from "@/src/model/nodes/node.ts";
@@ -38,7 +38,7 @@ export async function planRoom(
       caller.throwIfAborted();
       if (signal.aborted || isTemporary(error)) {
         // This is only a warning, because the job asks again before it stops anything.
-        unchecked.push(`the room on ${nodeName(node)} is not checked yet: ${messageOf(error)}`);
+        unchecked.push(withCause(`the room on ${nodeName(node)} is not checked yet`, error));
       } else {
         problems.push(`${nodeName(node)}: ${messageOf(error)}`);
       }

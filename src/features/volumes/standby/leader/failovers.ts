@@ -2,8 +2,8 @@
  * The leader's loop for failovers. Every few seconds it updates the leases, starts the failovers
  * that are due, and tells nodes to adopt the chosen copies.
  */
+import { kindOf, messageOf, withCause } from "@/src/base/errors.ts";
 import { untilBeat } from "@/src/base/clock.ts";
-import { kindOf, messageOf } from "@/src/base/errors.ts";
 import type { Random } from "@/src/base/random.ts";
 import { dueFailovers, endedLosses, type Failover } from "@/src/core/data/failover/failovers.ts";
 import type { Lapse } from "@/src/model/data/lease.ts";
@@ -177,7 +177,7 @@ export class Failovers {
     } catch (error) {
       // After any other failure, the next poll tries again.
       if (kindOf(error) !== "not-found") throw error;
-      const problem = `the failover failed: ${messageOf(error)}`;
+      const problem = withCause("the failover failed", error);
       await perform("volume.taken-over", { names, nodeId, problem });
       return;
     }

@@ -1,5 +1,5 @@
 /** The leader's work on leases. */
-import { FleetError, messageOf } from "@/src/base/errors.ts";
+import { FleetError, messageOf, withCause } from "@/src/base/errors.ts";
 import { newId } from "@/src/base/ids.ts";
 import type { Random } from "@/src/base/random.ts";
 import { formerHolders, readyNodes } from "@/src/core/data/failover/witnesses.ts";
@@ -148,7 +148,7 @@ export class Leases {
       } catch (error) {
         this.#unfitUntil.set(nodeId, clock.monotonic() + UNFIT_MS);
         const name = nameOfNode(store, nodeId);
-        throw new FleetError("unavailable", `${name} is no witness: ${messageOf(error)}`);
+        throw new FleetError("unavailable", withCause(`${name} is no witness`, error));
       }
     }
     return witnesses;

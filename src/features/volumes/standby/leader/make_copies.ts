@@ -2,10 +2,10 @@
  * The leader's loop that keeps standby copies up to date. Each copy briefly freezes the containers
  * that use the data, so the loop backs off after a failure.
  */
+import { factsOf, messageOf, withCause } from "@/src/base/errors.ts";
 import { untilBeat } from "@/src/base/clock.ts";
 import { copiesOn, momentOf } from "@/src/core/data/failover/copied_sets.ts";
 import { costsAfter } from "@/src/core/data/standby/copy_pace.ts";
-import { factsOf, messageOf } from "@/src/base/errors.ts";
 import { timeAfterSteps } from "@/src/model/cluster/clock_steps.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import { type CopySort, type RunningCopy, untilTurn } from "../core/copy_turns.ts";
@@ -271,7 +271,7 @@ export class VolumeCopies {
         `fleet.backup.stop=true instead, and run ${commandToEndCopies(store, due)}`
       : "";
     const lacksRoom = factsOf(error)?.lacksRoom ?? false;
-    const problem = `no copy on ${node ? nodeName(node) : due.to}: ${messageOf(error)}${advice}`;
+    const problem = withCause(`no copy on ${node ? nodeName(node) : due.to}`, error) + advice;
     await perform("volume.copied", {
       name,
       problem,
