@@ -1,4 +1,5 @@
 import type { Context } from "hono";
+import { checkCommandLine } from "../../model/upgrade/old_command_line.ts";
 import { WHOLE_ANSWER_HEADER } from "../../model/whole_answer.ts";
 import type { RouteParts } from "./parts.ts";
 import { readAnswer } from "./read.ts";
@@ -9,10 +10,11 @@ import type { Route } from "./route.ts";
  * projection comes after the rules on rights and sight, so it can only show less than they allow.
  */
 export async function answerOf(
-  { serve, project }: Route,
+  { method, path, serve, project }: Route,
   c: Context,
   parts: RouteParts,
 ): Promise<Response> {
+  checkCommandLine(`${method} ${path}`, c.req.raw);
   const response = await serve(c, parts);
   if (!project || c.req.header(WHOLE_ANSWER_HEADER) === "true") return response;
   const whole = await response.json() as never;

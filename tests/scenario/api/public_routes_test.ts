@@ -73,6 +73,24 @@ Deno.test("a public answer that no majority has confirmed says so", async () => 
   assert.equal((await response.json()).HasLeader, false);
 });
 
+Deno.test("an older command line gets one sentence where it would misread the answers", async () => {
+  const { app, store } = await cluster();
+  await using server = Deno.serve({ hostname: "127.0.0.1", port: 0, onListen() {} }, app);
+  const address = `127.0.0.1:${server.addr.port}`;
+  const ask = async (method: string, path: string) =>
+    await (await fetch(`http://${address}/fleet/${path}`, { method })).json();
+  const jobs = ["move", "backup", "check", "restore", "use-copy", "update"];
+  const { index } = store;
+  const answers = [await ask("GET", "volumes"), await ask("POST", "stacks/shop/move")];
+  for (const job of jobs) answers.push(await ask("POST", `volumes/db/${job}`));
+  for (const { message } of answers) {
+    assert.match(message, /has changed: use a command line of the agent's version/);
+  }
+  assert.equal(store.index, index);
+  assert.ok("Volumes" in await ask("GET", "volumes?brief=true"));
+  assert.ok("Kept" in await connect(`tcp://${address}`, "none").get<object>("/fleet/volumes"));
+});
+
 Deno.test("a route that is gone gets one sentence, whatever the account's role is", async () => {
   const { appOf } = api();
   for (const person of [undefined, { name: "vic", role: "viewer" } as Person]) {
