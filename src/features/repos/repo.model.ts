@@ -20,8 +20,6 @@ export const RepoSpec = obj({
   Prune: opt(bool),
   /** The rules for files that name none. If absent, a running stack keeps its rules. */
   Rules: opt(oneOf(["compose", "swarm"])),
-  /** Has no effect: without `Rules`, a stack that has never run gets Compose's rules. */
-  NewRules: opt(oneOf(["compose"])),
   /** Whether a person must approve each change. */
   Approve: opt(bool),
   /** The kind of Git hosting service to which fleet reports the status of each commit. */

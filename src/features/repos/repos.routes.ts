@@ -31,8 +31,6 @@ const RepoBody = obj({
   Path: opt(str),
   Prune: opt(bool),
   Rules: opt(oneOf(["compose", "swarm"])),
-  /** Has no effect: without `Rules`, a stack that has never run gets Compose's rules. */
-  NewRules: opt(oneOf(["compose"])),
   Approve: opt(bool),
   Report: opt(oneOf(FORGES)),
   /** Whether to create a secret that authenticates webhooks from the Git server. */

@@ -76,8 +76,6 @@ export const VolumePlace = obj({
   Birth: opt(str),
   /** The `path` of the {@link NodeData}. */
   Path: opt(str),
-  /** Has no effect. The node's next report removes it. */
-  HasLog: opt(bool),
   /** The `traits` of the {@link NodeData}. */
   Traits: opt(DataTraits),
   /** The project of Docker Compose that has made the volume. */

@@ -226,8 +226,6 @@ export const Node = obj({
    * the node may have newer data than the restored records say.
    */
   Unheard: opt(bool),
-  /** Internal and unused. The field stays because stored nodes have it. */
-  SessionCount: opt(int),
   /**
    * Internal: set when the node has left, or when a user has recovered the cluster from one
    * manager's data. Another machine can then join under this node's host name.

@@ -54,6 +54,6 @@ function presentPlace(
 
 /** Records where a folder's link leads. */
 function withPath(place: VolumePlace, { name, path }: NodeData): VolumePlace {
-  const { Path: _path, HasLog: _hasLog, ...rest } = place;
+  const { Path: _path, ...rest } = place;
   return path && isFolder(name) ? { ...rest, Path: path } : rest;
 }
