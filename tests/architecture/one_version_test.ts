@@ -34,14 +34,24 @@ Deno.test("outside the upgrade and the converters, no source file names a releas
   assert.deepEqual(found, [], "describe the data, not its release, or convert it");
 });
 
-Deno.test("features and the rules on data ask the gate about their work, and not for a version", async () => {
-  const asking = (await sourceFiles(["src/features", "src/core/data"]))
+/** The files of features that may import the upgrade's code. `model/upgrade/DESIGN.md` says why. */
+const AT_THE_GATE = [
+  "accounts/accounts.node.ts",
+  "domains/core/web_assignments.ts",
+  "stacks/deploy/handlers/import_swarm.ts",
+  "stacks/plan/handlers/read_request.ts",
+  "stacks/status/core/copy_outlook.ts",
+  "stacks/status/core/outlooks.ts",
+].map((file) => `src/features/${file}`);
+
+Deno.test("no feature asks for a version", async () => {
+  const asking = (await sourceFiles(["src/features"]))
     .filter((file) => !file.endsWith("_test.ts") && !CONVERTER.test(file))
-    .filter((file) => /\b(hasOtherVersion|formatOf)\b/.test(sourceText(file)));
+    .filter((file) => sourceText(file).includes("/model/upgrade/"));
   assert.deepEqual(
-    asking,
+    asking.filter((file) => !AT_THE_GATE.includes(file)),
     [],
-    "let the call fail, or use takesWork or checkSameVersion of gate.ts",
+    "let the call fail, or ask whether the node takes work (model/nodes/working_nodes.ts)",
   );
 });
 

@@ -56,18 +56,24 @@ export function throughGate<T>(
   return result;
 }
 
-/** An update would stop a task on a node of another version, and the node gets no successor. */
+/**
+ * An update would stop a task on a node of another version, and the node gets no successor. So would
+ * a job that begins to hold the service.
+ */
 function checkTasksSpared(tx: Transaction, before: View): void {
   for (const update of tx.changes()) {
     if (update.op !== "update" || update.table !== "service") continue;
-    const { ID, Spec } = update.object;
-    if (isSameWork(before.get("service", ID)?.Spec.TaskTemplate, Spec.TaskTemplate)) continue;
+    const { ID, Spec, Hold } = update.object;
+    const old = before.get("service", ID);
+    const beginsHold = Hold === "fixed" && old?.Hold === undefined;
+    if (!beginsHold && isSameWork(old?.Spec.TaskTemplate, Spec.TaskTemplate)) continue;
     for (const task of tx.tasksOfService(ID)) {
       const node = tx.get("node", task.NodeID ?? "");
       if (!node || !hasOtherVersion(node) || node.Status.State === "down") continue;
       // The node goes by the spec that it has got, even if the transaction changes the task's.
       const known = (before.get("task", task.ID) ?? task).Spec;
-      if (isTerminal(task.DesiredState) || isSameWork(known, Spec.TaskTemplate)) continue;
+      if (isTerminal(task.DesiredState)) continue;
+      if (!beginsHold && isSameWork(known, Spec.TaskTemplate)) continue;
       throw upgradeRefusal(node, `a change of ${Spec.Name}`);
     }
   }

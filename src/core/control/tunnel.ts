@@ -10,7 +10,7 @@ import {
 } from "../../base/cidr.ts";
 import { FleetError } from "../../base/errors.ts";
 import { FORMAT } from "../../model/upgrade/format.ts";
-import { checkSameVersion } from "../../model/upgrade/gate.ts";
+import { hasOtherVersion, upgradeRefusal } from "../../model/upgrade/gate.ts";
 import { type Cluster, CLUSTER_DEFAULTS } from "../../model/cluster/cluster.ts";
 import { encryptedPort, subnetOf } from "../../model/networks/network.ts";
 import { nodeName } from "../../model/nodes/node.ts";
@@ -102,7 +102,7 @@ function checkNodes(view: View): void {
         "is not ready, so it cannot try WireGuard: start it, or remove it (fleet node rm)";
       throw new FleetError("unavailable", `node ${nodeName(node)} ${why}`);
     }
-    checkSameVersion(node, "WireGuard");
+    if (hasOtherVersion(node)) throw upgradeRefusal(node, "WireGuard");
   }
 }
 

@@ -10,8 +10,8 @@ import { FleetError } from "@/src/base/errors.ts";
 import { defined } from "@/src/base/records.ts";
 import { runPool } from "@/src/base/worker_pool.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
-import { knowsCall } from "@/src/model/calls/node_call.ts";
-import { type Node, nodeName } from "@/src/model/nodes/node.ts";
+import { takesWork } from "@/src/model/nodes/working_nodes.ts";
+import { nodeName } from "@/src/model/nodes/node.ts";
 import { outdatedServices, proxyNodes, restrictions } from "./core/access_marks.ts";
 import { PROXY_CALLS } from "./model/proxy_calls.ts";
 
@@ -22,8 +22,6 @@ const MAX_ASKED = 16;
 const MAX_NAMED = 5;
 
 const CALL = PROXY_CALLS["proxy-access"];
-
-const canBeAsked = (node: Node): boolean => node.Status.State === "ready" && knowsCall(node, CALL);
 
 export async function watchAccess(
   backend: Backend,
@@ -65,7 +63,7 @@ export async function untilEnforced(
   const confirmed = new Set<string>();
   const readOpen = async () => {
     const { value: nodes } = await backend.read(proxyNodes, signal);
-    return nodes.filter((node) => canBeAsked(node) && !confirmed.has(node.ID));
+    return nodes.filter((node) => takesWork(node) && !confirmed.has(node.ID));
   };
   while (true) {
     await runPool(await readOpen(), { limit: MAX_ASKED, signal }, async ({ ID }) => {
@@ -107,7 +105,7 @@ async function unaskedWarning(
 ): Promise<string | undefined> {
   if (serviceNames.length === 0) return undefined;
   const { value: nodes } = await backend.read(proxyNodes, signal);
-  const unasked = nodes.filter((node) => !canBeAsked(node)).map(nodeName);
+  const unasked = nodes.filter((node) => !takesWork(node)).map(nodeName);
   if (unasked.length === 0) return undefined;
   return `the proxy on ${listText(unasked)} cannot confirm ${
     rulesText(serviceNames)

@@ -5,7 +5,7 @@ import { ENCRYPTING_FORMAT } from "@/src/model/networks/clear_paths.ts";
 import { tunnelAddressOf } from "@/src/model/networks/tunnel_plan.ts";
 import type { Node } from "@/src/model/nodes/node.ts";
 import { ingressNetwork } from "@/src/model/relations.ts";
-import { takesWork } from "@/src/model/upgrade/gate.ts";
+import { takesWork } from "@/src/model/nodes/working_nodes.ts";
 import type { View } from "@/src/model/view.ts";
 import { needsTunnel, proxiedNetworks } from "./need.core.ts";
 

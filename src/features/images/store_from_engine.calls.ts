@@ -3,7 +3,7 @@
  * local image only in its engine, and other nodes need it once the cluster has grown.
  */
 import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
-import { knowsCall } from "@/src/model/calls/node_call.ts";
+import { takesWork } from "@/src/model/nodes/working_nodes.ts";
 import type { View } from "@/src/model/view.ts";
 import { IMAGE_CALLS } from "./model/image_calls.ts";
 
@@ -32,7 +32,7 @@ export async function maybeStoreFromEngine(
     .map(({ NodeID }) => NodeID);
   const nodes = [...new Set([nodeId, ...users])]
     .flatMap((id) => link.store.get("node", id ?? "") ?? [])
-    .filter((node) => node.Status.State === "ready" && knowsCall(node, call));
+    .filter(takesWork);
   for (const { ID } of nodes.slice(0, MAX_ASKED)) {
     if (await callNode(link, ID, call, { image, onlyHeld }, { signal })) return true;
   }

@@ -7,7 +7,7 @@ import { FleetError } from "../../base/errors.ts";
 import { type HttpAnswer, textOf } from "../../base/http/answer.ts";
 import { resultOf } from "../../base/http/result_lines.ts";
 import { parseJson } from "../../base/parse_json.ts";
-import { upgradeRefusal } from "../upgrade/gate.ts";
+import { mayCall, upgradeRefusal } from "../upgrade/gate.ts";
 import { decodeFromNode } from "./from_agent.ts";
 import { decode } from "../json.ts";
 import {
@@ -15,7 +15,6 @@ import {
   type ArgsOf,
   CallProgress,
   encodeCall,
-  knowsCall,
   type NodeCall,
   UNLIMITED,
 } from "./node_call.ts";
@@ -69,7 +68,7 @@ export async function callNode<C extends NodeCall>(
   { signal, onProgress }: Partial<NodeCallOptions>,
 ): Promise<AnswerOf<C>> {
   const node = link.store?.get("node", nodeId);
-  if (node && !knowsCall(node, call)) throw upgradeRefusal(node, "this work");
+  if (node && !mayCall(node, call.name)) throw upgradeRefusal(node, "this work");
   const limits = startTimeLimits(link.clock, call);
   const watch = link.watch?.(nodeId);
   const reportProgress = progressReporter(watch, onProgress);

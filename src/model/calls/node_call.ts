@@ -7,8 +7,6 @@ import * as v from "valibot";
 import { FleetError } from "../../base/errors.ts";
 import { maybeJson } from "../../base/parse_json.ts";
 import { bool, decode, type Infer, obj, opt, str, uint } from "../json.ts";
-import type { Node } from "../nodes/node.ts";
-import { mayCall } from "../upgrade/gate.ts";
 
 /** The declaration of one call. */
 interface Row {
@@ -100,10 +98,6 @@ export const textThat = (test: (text: string) => boolean, complaint: string) =>
   withCheck(str, (text) => {
     if (!test(text)) throw new FleetError("invalid", `"${text}" ${complaint}`);
   });
-
-/** Whether the node exists, and the gate lets the call through. */
-export const knowsCall = (node: Node | undefined, { name }: NodeCall): boolean =>
-  node !== undefined && mayCall(node, name);
 
 /** The call as the path of a request to the node. */
 export function encodeCall<C extends NodeCall>(call: C, args: ArgsOf<C>): string {

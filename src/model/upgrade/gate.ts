@@ -26,20 +26,6 @@ export const CROSSING_CALLS: ReadonlySet<string> = new Set([
 export const hasOtherVersion = (node: Node | undefined): boolean =>
   node?.Description?.Levels !== undefined && formatOf(node) !== FORMAT;
 
-/** Whether the node is ready, and the gate lets all work through to it. */
-export const takesWork = (node: Node | undefined): boolean =>
-  node?.Status.State === "ready" && !hasOtherVersion(node);
-
-/** Why the node cannot do this work before an upgrade. Undefined if it can. */
-export const versionRefusal = (node: Node | undefined, work: string): FleetError | undefined =>
-  node && hasOtherVersion(node) ? upgradeRefusal(node, work) : undefined;
-
-/** For work that has effects before its first call to the node. @throws FleetError unavailable */
-export function checkSameVersion(node: Node | undefined, work: string): void {
-  const refusal = versionRefusal(node, work);
-  if (refusal) throw refusal;
-}
-
 /** Whether the node may get the call with this name. */
 export const mayCall = (node: Node | undefined, name: string): boolean =>
   !hasOtherVersion(node) || CROSSING_CALLS.has(name);

@@ -6,6 +6,7 @@ import type { EngineGone, FaultKind } from "../../base/fault_kinds.ts";
 import type { Logger } from "../../base/log.ts";
 import { boundedDescription } from "../../model/calls/bounded_reports.ts";
 import { OWN_LEVELS } from "../../model/upgrade/format.ts";
+import { VOLUME_SUPPORT } from "../../model/upgrade/levels.ts";
 
 /** How often the node's description is checked for changes, as in Docker. */
 const DESCRIBE_EVERY_MS = 20_000;
@@ -81,6 +82,7 @@ export class DescriptionNews {
     return boundedDescription({
       Levels: OWN_LEVELS,
       ...rest,
+      ...(rest.Volumes && { Volumes: { ...VOLUME_SUPPORT, ...rest.Volumes } }),
       ...(tls ? { TLSInfo: tls.info() } : {}),
       ...(Object.keys(Faults).length > 0 ? { Faults } : {}),
     });

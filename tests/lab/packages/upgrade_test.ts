@@ -38,6 +38,11 @@ services:
     init: true
     volumes: [/notes]
     deploy: { placement: { constraints: [node.hostname == h3] } }
+  dump:
+    image: busybox:latest
+    command: sleep 9999
+    init: true
+    volumes_from: [app]
 `;
 
 Deno.test("an upgrade continues after a kill and a power cut, and rolls back a build that does not start", async (t) => {
@@ -86,12 +91,17 @@ async function walk(t: Deno.TestContext, lab: FleetLab, folder: string): Promise
   await fill(lab, LAST_RELEASE.commit, { folder, extras });
   await lab.converged("web", 3);
   await lab.converged("notes_app", 1);
+  await lab.converged("notes_dump", 1);
   const notes = await lab.get<{ ID: string }>("h1", "/services/notes_app");
-  const notesBefore = await starts(lab, "notes_app");
+  const dump = await lab.get<{ ID: string }>("h1", "/services/notes_dump");
+  const startsOfNotes =
+    async () => [await starts(lab, "notes_app"), await starts(lab, "notes_dump")];
+  const notesBefore = await startsOfNotes();
   const read = async (binary: string) => ({
     ...await contents(lab, LAST_RELEASE.commit, extras, binary),
-    // Its spec gets the name of its volume.
+    // Their specs get the name of the volume.
     [`/services/${notes.ID}`]: undefined,
+    [`/services/${dump.ID}`]: undefined,
     withStandby: await starts(lab, "clock_app"),
   });
   const before = await read(old);
@@ -221,13 +231,27 @@ async function walk(t: Deno.TestContext, lab: FleetLab, folder: string): Promise
     assert.deepEqual(withoutH2(await read(BINARY)), withoutH2(before));
   });
 
+  await t.step("the last release's command line works, or gets one sentence", async () => {
+    for (const line of ["status", "service ls", "history", "volume inspect rows"]) {
+      const { code, stdout, stderr } = await typed("h1", ...line.split(" "));
+      assert.equal(code, 0, stderr);
+      assert.doesNotMatch(stdout, /undefined/);
+    }
+    for (const line of ["volume ls", "volume prune --yes", "volume backup rows"]) {
+      const { code, stderr } = await typed("h1", ...line.split(" "));
+      assert.match(stderr, /^[^\n]*use a command line of the agent's version[^\n]*\n$/);
+      assert.equal(code, 1);
+    }
+  });
+
   await useStacks(t, lab, LAST_RELEASE.commit);
 
   await t.step("an anonymous volume is recorded without a restart, and then lasts", async () => {
     const isRecorded = async () =>
       /[0-9a-f]{64} +h3 .*notes_app/.test(await lab.fleet("h1", "volume", "ls"));
     await until("the volume is the app's data", isRecorded, 90_000, 1_000);
-    assert.deepEqual(await starts(lab, "notes_app"), notesBefore);
+    assert.deepEqual(await startsOfNotes(), notesBefore);
+    assert.match(await lab.fleet("h1", "service", "inspect", "notes_dump"), /"Target": "\/notes"/);
     assert.doesNotMatch(await lab.fleet("h1", "repo", "ls"), /by hand/);
     await lab.fleet("h1", "service", "update", "--force", "notes_app");
     const lines = await lab.fleet("h1", "exec", "notes_app.1", "--", "cat", "/notes/all");

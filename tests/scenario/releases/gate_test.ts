@@ -174,6 +174,16 @@ Deno.test("a change that would stop an older node's task is refused, and a resta
   assert.deepEqual(running(cluster, "app").map(({ Spec }) => Spec.ForceUpdate), [1]);
 });
 
+Deno.test("no safe update holds a service that runs on an older node", async () => {
+  const cluster = await withOldWorker();
+  const hold = () =>
+    cluster.write((tx) => {
+      const run = () => tx.update("service", { ...cluster.service("app"), Hold: "fixed" });
+      throughGate({ tx, before: cluster.store }, "service.update", run);
+    });
+  assert.throws(hold, /node w .* too old for a change of app/);
+});
+
 Deno.test("an older node gets the calls of leases and the upgrade, and requests for its containers", async () => {
   const cluster = await withOldWorker();
   const exchanges = new LeaderExchanges(new ManualClock(), () => "id");

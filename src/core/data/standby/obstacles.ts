@@ -10,7 +10,7 @@ import type { View } from "../../../model/view.ts";
 import { placeOn } from "../location/places.ts";
 import { isLabelledAnywhere } from "../location/task_data.ts";
 import { fitAfterLoss } from "./shared_room.ts";
-import { versionRefusal } from "../../../model/upgrade/gate.ts";
+import { hasOtherVersion } from "../../../model/upgrade/gate.ts";
 
 /** The tasks that a failover starts, and the names of the data that is copied for them. */
 export interface Load {
@@ -24,7 +24,7 @@ export interface Load {
  */
 export function equipmentObstacles(node: Node, { names }: Load): StandbyObstacle[] {
   const Node = nodeName(node);
-  if (versionRefusal(node, "copies")) return [{ Kind: "old-node", Node }];
+  if (hasOtherVersion(node)) return [{ Kind: "old-node", Node }];
   const Problem = node.Description?.Volumes?.Problem;
   return names.length > 0 && Problem !== undefined ? [{ Kind: "cannot-copy", Node, Problem }] : [];
 }

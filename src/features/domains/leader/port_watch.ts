@@ -1,7 +1,7 @@
 import { sleep } from "@/src/base/clock.ts";
 import { messageOf } from "@/src/base/errors.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
-import { takesWork } from "@/src/model/upgrade/gate.ts";
+import { takesWork } from "@/src/model/nodes/working_nodes.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import { clusterOf } from "@/src/model/view.ts";

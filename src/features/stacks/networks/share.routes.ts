@@ -5,8 +5,7 @@ import { type Route, route } from "@/src/api/routes/route.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { runPool } from "@/src/base/worker_pool.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
-import { knowsCall } from "@/src/model/calls/node_call.ts";
-import { upgradeRefusal } from "@/src/model/upgrade/gate.ts";
+import { checkTakesWork, takesWork } from "@/src/model/nodes/working_nodes.ts";
 import { bool, obj, opt } from "@/src/model/json.ts";
 import { type Node, nodeName } from "@/src/model/nodes/node.ts";
 import { rehearseSharing, standInsOf } from "./core/share.ts";
@@ -89,9 +88,9 @@ async function findLocalNetworks(
 /** @throws FleetError unavailable if the node has reported such a network, and cannot be asked */
 function canBeAsked(node: Node, network: string): boolean {
   const { State } = node.Status;
-  if (State === "ready" && knowsCall(node, READ)) return true;
+  if (takesWork(node)) return true;
   if (!node.Description?.Overlay?.EngineNetworks?.includes(network)) return false;
-  if (State === "ready") throw upgradeRefusal(node, "sharing a network");
+  if (State === "ready") checkTakesWork(node, "sharing a network");
   const name = nodeName(node);
   const wayOut = State === "down" ? "start it, or remove it if it is lost" : "try again shortly";
   throw new FleetError(

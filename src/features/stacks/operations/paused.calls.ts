@@ -5,7 +5,7 @@
 import { FleetError } from "@/src/base/errors.ts";
 import { runPool } from "@/src/base/worker_pool.ts";
 import { callNode, type RequestLink } from "@/src/model/calls/call_node.ts";
-import { knowsCall } from "@/src/model/calls/node_call.ts";
+import { takesWork } from "@/src/model/nodes/working_nodes.ts";
 import type { View } from "@/src/model/view.ts";
 import { DATA_CALLS } from "@/src/features/volumes/jobs/data_calls.model.ts";
 
@@ -51,7 +51,7 @@ function containersOf(view: View, serviceIds: readonly string[]): RunningContain
     return [...view.tasksOfService(serviceId)].flatMap(({ NodeID: nodeId = "", Status }) => {
       const node = view.get("node", nodeId);
       const id = Status.State === "running" && Status.ContainerStatus?.ContainerID;
-      const canTell = node?.Status.State === "ready" && knowsCall(node, CALL);
+      const canTell = takesWork(node);
       return id && canTell ? { id, nodeId, service } : [];
     });
   });

@@ -3,7 +3,6 @@
  * learns of such a program only from a failed start, when the tasks have left their old node.
  */
 import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
-import { knowsCall } from "@/src/model/calls/node_call.ts";
 import { THE_AGENT } from "@/src/model/networks/network_problem.ts";
 import { nodeName } from "@/src/model/nodes/node.ts";
 import { portAddresses } from "@/src/model/ports/port_addresses.ts";
@@ -33,7 +32,7 @@ export async function findTakenPort(
   const needs = tasks.filter(({ Slot }) => Slot !== undefined)
     .flatMap((task) => portsOf(task).map((port) => ({ task, port })))
     .slice(0, MAX_ASKED_PORTS);
-  if (needs.length === 0 || !node || !knowsCall(node, CALL)) return undefined;
+  if (needs.length === 0 || !node) return undefined;
   const ports = needs.map(({ port }) => port);
   const users = await callNode(link, nodeId, CALL, { ports }, { signal }).catch(() => undefined);
   for (const { task, port: { protocol, port } } of needs) {

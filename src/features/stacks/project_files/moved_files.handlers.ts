@@ -12,7 +12,7 @@ import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
 import type { NodeLink } from "@/src/model/calls/call_node.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
-import { versionRefusal } from "@/src/model/upgrade/gate.ts";
+import { workRefusal } from "@/src/model/nodes/working_nodes.ts";
 import { stackService } from "@/src/model/stacks/compose_labels.ts";
 import type { View } from "@/src/model/view.ts";
 import { inProjectOn, sendEdit } from "./calls/send_edits.ts";
@@ -107,6 +107,6 @@ function movedPaths(view: View, project: SentProject, from: string): MovedPath[]
 function obstacleToEdit(view: View, volume: Volume, from: string, to: string): string | undefined {
   if (view.get("node", to)?.Status.State !== "ready") return "that node does not answer";
   if (volume.Move || reservationOf(volume)) return "a job is using it, so try again later";
-  const oldNodeId = [from, to].find((id) => versionRefusal(view.get("node", id), "edits"));
-  return oldNodeId && `upgrade ${nameOfNode(view, oldNodeId)}`;
+  const nodes = [from, to].flatMap((id) => view.get("node", id) ?? []);
+  return nodes.flatMap((node) => workRefusal(node, "edits") ?? [])[0]?.message;
 }

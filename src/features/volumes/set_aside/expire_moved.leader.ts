@@ -7,7 +7,7 @@ import { runPool } from "@/src/base/worker_pool.ts";
 import { sourcesOf } from "@/src/core/data/failover/copied_sets.ts";
 import { readyNodes } from "@/src/core/data/failover/witnesses.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
-import { knowsCall } from "@/src/model/calls/node_call.ts";
+import { takesWork } from "@/src/model/nodes/working_nodes.ts";
 import type { View } from "@/src/model/view.ts";
 import { isLostOn } from "@/src/core/data/location/reach.ts";
 import { type LeaderVolumesOptions, noteFailure } from "../jobs/volume_work.leader.ts";
@@ -28,7 +28,7 @@ export async function expireMovedData(
   const call = DATA_CALLS["moved-expire"];
   for (;;) {
     await sleep(clock, EXPIRE_EVERY_MS, signal);
-    const nodes = readyNodes(store, (node) => knowsCall(node, call));
+    const nodes = readyNodes(store, takesWork);
     const names = withCompanions(store, unreachableNames(store));
     if (names.join().length > MAX_NAMES_CHARS) continue;
     await runPool(nodes, { limit: MAX_ASKED }, async ({ ID }) => {

@@ -38,7 +38,6 @@ import type { Sources } from "../request_sources.adapters.ts";
 import { replaceCalls } from "./replace_calls.ts";
 import { onFailedDisks } from "../disks/adapters/failed_disks.ts";
 import { isFolder } from "@/src/model/data/task_data.ts";
-import { VOLUME_SUPPORT } from "@/src/model/upgrade/levels.ts";
 
 const LIST_TIMEOUT_MS = 15_000;
 const EXPIRE_EVERY_MS = 60 * 60_000;
@@ -132,7 +131,6 @@ export class OwnVolumes {
     const StoppedCopies = this.#composeCopyGuard.stopped();
     return {
       ...(Problem && { Problem }),
-      ...VOLUME_SUPPORT,
       ...(StoppedCopies.length > 0 && { StoppedCopies }),
     };
   }

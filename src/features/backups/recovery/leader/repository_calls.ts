@@ -10,7 +10,7 @@ import { clusterOf } from "@/src/model/view.ts";
 import { nodesForBackups } from "../../repository/core/repository_access.ts";
 import { accessOf } from "../../repository/model/backup_repository.ts";
 import type { VolumeWork } from "@/src/features/volumes/jobs/volume_work.leader.ts";
-import { takesWork } from "@/src/model/upgrade/gate.ts";
+import { takesWork } from "@/src/model/nodes/working_nodes.ts";
 
 /** How many nodes are tried for one call. After a failure, the next call begins with others. */
 const MAX_NODES = 5;

@@ -3,7 +3,7 @@ import { FleetError } from "@/src/base/errors.ts";
 import type { Node } from "@/src/model/nodes/node.ts";
 import { clusterOf, type View } from "@/src/model/view.ts";
 import { accessOf, type RepositoryAccess } from "../model/backup_repository.ts";
-import { takesWork } from "@/src/model/upgrade/gate.ts";
+import { takesWork } from "@/src/model/nodes/working_nodes.ts";
 
 export const noRepository = (): FleetError =>
   new FleetError("conflict", "the cluster has no backup repository: fleet volume repository URL");
@@ -18,7 +18,7 @@ export function repositoryAccess(view: View): RepositoryAccess {
   return accessOf(cluster.BackupRepository, cluster);
 }
 
-/** Returns the ready nodes that can use the backup repository. Those of another version come last. */
+/** Returns the ready nodes that can use the backup repository. Those that take work come first. */
 export function nodesForBackups(view: View): Node[] {
   return [...view.all("node")].filter(canRunRestic)
     .sort((a, b) => Number(takesWork(b)) - Number(takesWork(a)) || (a.ID < b.ID ? -1 : 1));

@@ -13,7 +13,7 @@ import { nextTaskOf } from "@/src/core/data/location/task_data.ts";
 import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
 import { projectData, projectOfSlots } from "@/src/core/data/location/project_data.ts";
 import { type Group, slotsOfGroup } from "./restore_groups.ts";
-import { takesWork } from "@/src/model/upgrade/gate.ts";
+import { takesWork } from "@/src/model/nodes/working_nodes.ts";
 
 /** For each group, the id of its node, or why no node can take it. */
 export type Choices = Map<Group, string | FleetError>;
@@ -76,7 +76,7 @@ function bestFirst(
   function costsOf(node: Node): number[] {
     // For each group that this node gets already, the list of its slots.
     const planned = groupsOn(choices, node.ID).map(slotsOfGroup);
-    const needsUpgrade = !takesWork(node);
+    const wouldRefuse = !takesWork(node);
     const hasProjectData = nodesOfProject.includes(node.ID) ||
       planned.some((others) => project && projectOfSlots(view, others) === project);
     // "Siblings" are different replicas of one service.
@@ -87,7 +87,7 @@ function bestFirst(
         placeOn(volume, node.ID) || volume?.Copies?.some(({ NodeID }) => NodeID === node.ID)
       ).length;
     const load = (volumeCounts.get(node.ID) ?? 0) + planned.length;
-    return [Number(needsUpgrade), Number(!hasProjectData), otherReplicas, volumesToSetAside, load];
+    return [Number(wouldRefuse), Number(!hasProjectData), otherReplicas, volumesToSetAside, load];
   }
 
   return nodes.map((node) => ({ node, costs: costsOf(node) }))

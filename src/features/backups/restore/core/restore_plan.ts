@@ -25,7 +25,7 @@ import { shellWord } from "@/src/base/shell_words.ts";
 import { withoutOldPaths } from "./moved_project.ts";
 import { withoutBadBackups } from "./last_good.ts";
 import type { RestoreToUndo } from "../../records/model/former_state.ts";
-import { versionRefusal } from "@/src/model/upgrade/gate.ts";
+import { workRefusal } from "@/src/model/nodes/working_nodes.ts";
 import type { MoveBack } from "@/src/features/volumes/kept/kept_tree.model.ts";
 import { finishedText, isRestoredAlready } from "./finished_restores.ts";
 
@@ -84,7 +84,7 @@ export function planRestores(
     const nodeId = request.nodeId ?? chosenNodes!.get(group)!;
     const question = mustAskIfUnsure ? whyPersonMustChoose(group, eligible) : undefined;
     const node = nodeId instanceof FleetError ? undefined : view.get("node", nodeId);
-    const refusal = versionRefusal(node, "restores");
+    const refusal = node && workRefusal(node, "restores");
     if (question) {
       problems.push(new FleetError("conflict", question));
     } else if (nodeId instanceof FleetError) {

@@ -13,7 +13,8 @@ import { callWithRetries, onAllNodes } from "@/src/features/volumes/jobs/job_lin
 import { recordFrom, type StackRecord } from "../../records/model/stack_backup.ts";
 import { clusterOf, type View } from "@/src/model/view.ts";
 import type { JobRun } from "../../jobs/job_run.leader.ts";
-import { mayCall } from "@/src/model/upgrade/gate.ts";
+import { isAwaited } from "@/src/model/nodes/node.ts";
+import { takesWork } from "@/src/model/nodes/working_nodes.ts";
 import { recordOfJob } from "../../records/core/old_records.ts";
 import type { StackJob } from "../../records/model/data_job.ts";
 import { restoreSavedImage } from "@/src/features/images/restore_image.calls.ts";
@@ -92,11 +93,14 @@ async function pullImage(run: JobRun, spec: ServiceSpec): Promise<void> {
   // checked that this one exists.
   if (clusterImage(image)) return;
   const call = UPDATE_CALLS["update-image"];
-  const upgraded = nodes.filter(({ nodeId }) => mayCall(run.store.get("node", nodeId), call.name));
+  const asked = nodes.filter(({ nodeId }) => {
+    const node = run.store.get("node", nodeId);
+    return node && (takesWork(node) || isAwaited(node));
+  });
   try {
     await onAllNodes(
       run,
-      upgraded,
+      asked,
       ({ nodeId }, link) => callWithRetries(link, nodeId, call, { image, auth }),
     );
   } catch (error) {

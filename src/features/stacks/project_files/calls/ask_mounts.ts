@@ -3,7 +3,7 @@
  */
 import { runPool } from "@/src/base/worker_pool.ts";
 import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
-import { knowsCall } from "@/src/model/calls/node_call.ts";
+import { takesWork } from "@/src/model/nodes/working_nodes.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import type { View } from "@/src/model/view.ts";
 import { boundPaths, type DetachedMount } from "../model/stale_files.ts";
@@ -22,10 +22,7 @@ export interface MountAnswers {
 /** The ids of the nodes that can examine the mounts of these tasks. */
 export function nodesWithMounts(view: View, tasks: readonly Task[]): string[] {
   const ids = tasks.filter((task) => boundPaths(task).length > 0).map(({ NodeID = "" }) => NodeID);
-  return [...new Set(ids)].filter((id) => {
-    const node = view.get("node", id);
-    return node?.Status.State === "ready" && knowsCall(node, CALL);
-  });
+  return [...new Set(ids)].filter((id) => takesWork(view.get("node", id)));
 }
 
 /**

@@ -8,7 +8,7 @@ import { isTemporary } from "@/src/base/retry.ts";
 import { isSameJson } from "@/src/base/same_json.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import { followsCompose } from "@/src/model/stacks/compose_labels.ts";
-import { knowsCall } from "@/src/model/calls/node_call.ts";
+import { takesWork } from "@/src/model/nodes/working_nodes.ts";
 import { contentDigest, entriesOfCopy } from "@/src/model/project_files/packed_files.ts";
 import type { Service } from "@/src/model/services/service.ts";
 import type { Applied } from "@/src/model/view.ts";
@@ -136,15 +136,14 @@ export class FileCheck {
 
   /**
    * Asks the project's node whether its file differs from the copy. Undefined if the node does not
-   * answer. False also if nothing can be compared: the copy is gone, or the node is removed or has
-   * another version.
+   * answer. False also if nothing can be compared: the copy is gone, or the node is removed.
    */
   async #differs(copy: UsedCopy): Promise<boolean | undefined> {
     const { nodeId, source: path, hollow } = copy;
     const node = this.#leader.store.get("node", nodeId);
     const digest = await this.#digestOf(copy);
-    if (!digest || !knowsCall(node, EDITED)) return false;
-    if (node!.Status.State !== "ready" || this.#silent.has(nodeId)) return undefined;
+    if (!digest || !node) return false;
+    if (!takesWork(node) || this.#silent.has(nodeId)) return undefined;
     try {
       return await callNode(this.#leader, nodeId, EDITED, { path, digest, hollow }, {
         signal: this.#signal,

@@ -9,7 +9,7 @@ import type { Group } from "@/src/base/group.ts";
 import { newId } from "@/src/base/ids.ts";
 import { isSameJson } from "@/src/base/same_json.ts";
 import { Semaphore } from "@/src/base/semaphore.ts";
-import { knowsCall } from "@/src/model/calls/node_call.ts";
+import { takesWork } from "@/src/model/nodes/working_nodes.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import { unstoredFiles } from "@/src/model/project_files/leaving_files.ts";
 import { kindOfFile } from "@/src/model/project_files/stored_edits.ts";
@@ -33,7 +33,6 @@ import {
   unusedPieces,
 } from "../core/stored_edits.ts";
 import { dataOf, roomObstacle, type SeenFile, seenFiles } from "../model/seen_files.ts";
-import { FILE_CALLS } from "../model/file_calls.ts";
 
 /** The files of an app with a standby are read this often, and all others once a minute. */
 const CHECK_MS = 10_000;
@@ -161,8 +160,7 @@ export class EditCheck {
   }
 
   #canAsk({ NodeID = "" }: Task): boolean {
-    const node = this.#leader.store.get("node", NodeID);
-    return node?.Status.State === "ready" && knowsCall(node, FILE_CALLS["project-content"]);
+    return takesWork(this.#leader.store.get("node", NodeID));
   }
 
   /** Records all edits of a service at once, so that a certificate and its key stay a pair. */

@@ -4,7 +4,7 @@
  */
 import { placeOn } from "@/src/core/data/location/places.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
-import { checkSameVersion } from "@/src/model/upgrade/gate.ts";
+import { checkTakesWork } from "@/src/model/nodes/working_nodes.ts";
 import { commonMounts, dataTitle, isFolder, overlaps } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
 import type { DataForCompose } from "../model/eject.ts";
@@ -89,7 +89,7 @@ function checkSparesProjectFolder(leaving: Leaving, data: DataForCompose): void 
 function checkBothNodesCanMove(view: View, leaving: Leaving, data: DataForCompose): void {
   for (const id of [data.NodeID, leaving.nodeId]) {
     const node = view.get("node", id);
-    checkSameVersion(node, "moves of data");
+    if (node) checkTakesWork(node, "moves of data");
     const problem = node?.Description?.Volumes?.Problem;
     if (problem) {
       refuseData(

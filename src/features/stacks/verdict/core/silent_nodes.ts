@@ -3,7 +3,7 @@
  * This "silence" tells a node that is stuck from a deployment that is only slow.
  */
 import { NS_PER_MS } from "@/src/base/duration.ts";
-import { takesWork } from "@/src/model/upgrade/gate.ts";
+import { takesWork } from "@/src/model/nodes/working_nodes.ts";
 import type { Silence } from "@/src/model/job.ts";
 import { timeMs, timeText } from "@/src/model/meta.ts";
 import type { Task } from "@/src/model/tasks/task.ts";

@@ -6,7 +6,6 @@ import { FleetError } from "@/src/base/errors.ts";
 import type { Asker, ControlContext } from "@/src/core/control/context.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
 import { Transaction } from "@/src/core/store/transaction.ts";
-import { checkSameVersion } from "@/src/model/upgrade/gate.ts";
 import { timeText } from "@/src/model/meta.ts";
 import type { Service } from "@/src/model/services/service.ts";
 import { isUp } from "@/src/model/tasks/task_restarts.ts";
@@ -141,11 +140,9 @@ export function beginRollback(
 
 /**
  * Checks that a job can begin on the stack now.
- * @throws FleetError unavailable if a node has another version, or a job or one-off container runs
+ * @throws FleetError unavailable if a job or one-off container runs
  */
 function checkFree(view: View, stack: string): void {
-  const tasks = servicesOf(view, stack).flatMap((service) => liveTasks(view, service));
-  for (const { NodeID = "" } of tasks) checkSameVersion(view.get("node", NodeID), "safe updates");
   checkStackFree(view, stack, "update");
   const oneOff = servicesAndOneOffsOf(view, stack)
     .find((service) => service.OneOff && liveTasks(view, service).length > 0);

@@ -3,10 +3,10 @@
  * whenever `volume_reports.ts` finds that the store may be out of date.
  */
 import { callNode } from "@/src/model/calls/call_node.ts";
-import { knowsCall } from "@/src/model/calls/node_call.ts";
 import { reportMayBeOutdated, reportVolumes } from "../core/volume_reports.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
 import { Transaction } from "@/src/core/store/transaction.ts";
+import { reportsData } from "@/src/core/data/location/nodes_to_ask.ts";
 import { placeOn } from "@/src/core/data/location/places.ts";
 import { dataOf } from "@/src/core/data/location/task_data.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
@@ -18,7 +18,6 @@ import type { LeaderVolumesOptions } from "../../jobs/volume_work.leader.ts";
 import { addsToStore } from "../core/recall_after_restore.ts";
 import type { View } from "@/src/model/view.ts";
 import { keepsFolder } from "../core/running_users.ts";
-import { mayCall } from "@/src/model/upgrade/gate.ts";
 
 const ASK_TIMEOUT_MS = 15_000;
 /** A node's records must fit in one entry of the log. This is room for about 2,000 slots. */
@@ -40,7 +39,7 @@ export async function fetchReport(
   const { store, clock, perform } = leader;
   // A node is `Unheard` from a restore of the cluster until it has handed back its own records.
   if (store.get("node", nodeId)?.Unheard) await recallRecords(leader, nodeId, signal);
-  if (!mayCall(store.get("node", nodeId), DATA_CALLS.data.name)) return true;
+  if (!reportsData(store.get("node", nodeId))) return true;
   const stored = volumesStoredOn(store, nodeId);
   const usedAt = Object.fromEntries(
     stored.map((volume) => [volume.ID, placeOn(volume, nodeId)!.UsedAt ?? ""]),
@@ -69,7 +68,7 @@ async function recallRecords(
 ): Promise<void> {
   const { store, perform } = leader;
   const call = DATA_CALLS["data-recall"];
-  const answer = knowsCall(store.get("node", nodeId), call)
+  const answer = reportsData(store.get("node", nodeId))
     ? await callNode(leader, nodeId, call, { node: nodeId }, { signal })
     : [];
   const records = [];

@@ -7,15 +7,12 @@ import type { Volume } from "@/src/model/data/volume.ts";
 import { placeOn } from "@/src/core/data/location/places.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { find } from "@/src/core/control/lookup.ts";
-import { checkSameVersion } from "@/src/model/upgrade/gate.ts";
+import { checkTakesWork } from "@/src/model/nodes/working_nodes.ts";
 
 /** Returns the node, if it can begin a job on data. @throws FleetError not-found, unavailable */
 export function workingNode(view: View, id: string, needsRestic = true): Node {
   const node = find(view, "node", id);
-  if (node.Status.State !== "ready") {
-    throw new FleetError("unavailable", `node ${nodeName(node)} is ${node.Status.State}`);
-  }
-  checkSameVersion(node, "backups, restores and safe updates");
+  checkTakesWork(node, "backups, restores and safe updates");
   const problem = node.Description?.Volumes?.BackupProblem;
   if (problem === undefined || !needsRestic) return node;
   throw new FleetError("unavailable", `${nodeName(node)} cannot do this: ${problem}`);

@@ -34,7 +34,7 @@ import {
   isSharedFolder,
   labelsOf,
 } from "@/src/core/data/location/current_data.ts";
-import { checkSameVersion } from "@/src/model/upgrade/gate.ts";
+import { checkTakesWork } from "@/src/model/nodes/working_nodes.ts";
 
 /**
  * Returns the node, after checking that it can send or receive a volume.
@@ -42,13 +42,10 @@ import { checkSameVersion } from "@/src/model/upgrade/gate.ts";
  */
 export function checkedNode(view: View, id: string): Node {
   const node = find(view, "node", id);
-  const name = nodeName(node);
-  const { Status: { State }, Description } = node;
-  if (State !== "ready") throw new FleetError("unavailable", `node ${name} is ${State}`);
-  checkSameVersion(node, "moves of data");
-  const problem = Description?.Volumes?.Problem;
+  checkTakesWork(node, "moves of data");
+  const problem = node.Description?.Volumes?.Problem;
   if (problem === undefined) return node;
-  throw new FleetError("unavailable", `${name} cannot move volumes: ${problem}`);
+  throw new FleetError("unavailable", `${nodeName(node)} cannot move volumes: ${problem}`);
 }
 
 /** Throws unless the node `from` can give the data up, along with all names that are `moving`. */

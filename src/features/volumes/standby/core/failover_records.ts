@@ -13,7 +13,7 @@ import {
   hasOtherData,
 } from "@/src/core/data/failover/copied_sets.ts";
 import { placeOn, slotsWithDataOn, timeOfUse } from "@/src/core/data/location/places.ts";
-import { checkSameVersion } from "@/src/model/upgrade/gate.ts";
+import { checkTakesWork } from "@/src/model/nodes/working_nodes.ts";
 import type { View } from "@/src/model/view.ts";
 import { hasLeft, hasStopped } from "@/src/core/data/failover/stopped_writers.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
@@ -78,8 +78,9 @@ interface FailoverRequest {
 /** Checks the conditions again, because the store may have changed since the decision. */
 function checkFailover(view: View, request: FailoverRequest, nowMs: number): void {
   const { set, name, nodeId, isAutomatic, lapse } = request;
-  // Such a node gets no call, so the app would wait for it even once its own node is back.
-  checkSameVersion(view.get("node", nodeId), "a failover");
+  // Otherwise the app would wait for that node, even once its own node is back.
+  const node = view.get("node", nodeId);
+  if (node) checkTakesWork(node, "a failover");
   const [dropped] = droppedFolders(view, set.names, set.from);
   if (dropped !== undefined) {
     throw new FleetError("conflict", `${droppedText(view, dropped)}, so no copy replaces it`);

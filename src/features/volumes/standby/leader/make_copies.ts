@@ -22,7 +22,7 @@ import { stoppedData } from "./stopped_data.ts";
 import { ChangedDataSender } from "./unchanged_data.ts";
 import type { SentCopy } from "./send_copy.ts";
 import { appsCovering } from "@/src/core/data/standby/covered_data.ts";
-import { mayCall } from "@/src/model/upgrade/gate.ts";
+import { takesWork } from "@/src/model/nodes/working_nodes.ts";
 
 /** A change of the plans, such as a new standby, is noticed after this time at the latest. */
 const POLL_MS = 5_000;
@@ -108,7 +108,7 @@ export class VolumeCopies {
   #dropUnwantedCopies(signal: AbortSignal): void {
     const { store } = this.#work.options;
     for (const copy of unwantedCopies(store)) {
-      if (!mayCall(store.get("node", copy.nodeId), DATA_CALLS["volume-drop"].name)) continue;
+      if (!takesWork(store.get("node", copy.nodeId))) continue;
       if (this.#dropping.has(copy.volume)) continue;
       this.#dropping.add(copy.volume);
       this.#logFailure(copy.volume, this.#drop(copy, signal))
