@@ -243,12 +243,19 @@ export class OverlayHost {
     patterns: readonly string[],
     signal: AbortSignal,
   ): Promise<void> {
-    if (bridge !== undefined) {
-      // Let the node reach its published ports at 127.0.0.1. Without this setting, the kernel does
-      // not send packets from 127.0.0.1 to the bridge.
-      await Deno.writeTextFile(`/proc/sys/net/ipv4/conf/${bridge}/route_localnet`, "1");
-    }
+    if (bridge !== undefined) await admitLoopback(bridge);
     await ensureMeshOpen({ bridge, patterns, engineFilters: this.#engineFilters }, signal);
+  }
+
+  async sealBridge(bridge: string): Promise<void> {
+    await admitLoopback(bridge);
+    try {
+      // A container that turns IPv6 on would reach the host at the bridge's link-local address.
+      await Deno.writeTextFile(`/proc/sys/net/ipv6/conf/${bridge}/disable_ipv6`, "1");
+    } catch (error) {
+      // The kernel has no IPv6.
+      if (!(error instanceof Deno.errors.NotFound)) throw error;
+    }
   }
 
   guardPorts(ports: NodePorts, signal: AbortSignal): Promise<Guarded> {
@@ -355,6 +362,14 @@ function engineNetwork({ Id, Name, Labels, Options, IPAM }: ShownNetwork): Engin
     open: Options?.[GATEWAY_MODE] === OPEN_MODE,
     routed: Options?.[GATEWAY_MODE] === "routed",
   };
+}
+
+/**
+ * Lets the node reach its published ports at 127.0.0.1. Without this setting, the kernel does not
+ * send packets from 127.0.0.1 to the bridge.
+ */
+function admitLoopback(bridge: string): Promise<void> {
+  return Deno.writeTextFile(`/proc/sys/net/ipv4/conf/${bridge}/route_localnet`, "1");
 }
 
 /**

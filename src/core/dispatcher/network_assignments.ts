@@ -51,6 +51,8 @@ import { hasLocalMesh } from "../../model/ports/node_mesh.ts";
 import { addressOn, passesAddressOn } from "../../model/containers/plain.ts";
 import { isContainersAddress } from "./service_address.ts";
 import type { PortConfig, ServiceSpec } from "../../model/services/service_spec.ts";
+import { sealedRouteOf } from "../../model/ports/publishing.ts";
+import { isSealedNetwork } from "../../model/stacks/clone.ts";
 import { isOnMesh } from "../../model/ports/mesh_attachment.ts";
 
 /**
@@ -252,6 +254,7 @@ function networkAssignment(view: View, network: Network, nodeId: string): Networ
     ...rangeOf(nodeId),
     ...(gateway === undefined ? {} : { gateway }),
     internal: network.Spec.Internal ?? false,
+    ...(isSealedNetwork(network.Spec) && { isSealed: true as const }),
     ...(network.Spec.Ingress ? { ingress: true as const } : {}),
     ...(mtu === undefined ? {} : { mtu: Number(mtu) }),
     ...(encrypted ? { encryption: encryptionOf(cluster?.NetworkKeys ?? []) } : {}),
@@ -281,9 +284,11 @@ function phaseOf(view: View, task: Task): Phase {
 
 function publishingOf(task: Task): Pick<EndpointAssignment, "publishing"> {
   const { Spec: TaskTemplate, EndpointSpec = {}, Publishing } = task;
-  if (!Publishing?.Ports.length) return {};
-  const ports = publishedPorts({ TaskTemplate, EndpointSpec }, Publishing.Ports);
-  return { publishing: { ports, ...(Publishing.Via && { via: Publishing.Via }) } };
+  const sealedVia = sealedRouteOf(task);
+  if (!Publishing?.Ports.length && !sealedVia) return {};
+  const ports = publishedPorts({ TaskTemplate, EndpointSpec }, Publishing?.Ports ?? []);
+  const via = sealedVia ?? Publishing?.Via;
+  return { publishing: { ports, ...(via && { via }) } };
 }
 
 function endpointAssignment(view: View, task: Task): Assignment {

@@ -87,7 +87,9 @@ export function desiredState(told: Picture, facts: NodeFacts): DesiredState {
       mtu: mtuOf(network, facts),
       internal: network.internal,
       ingress: network.ingress ?? false,
-      ...(network.ingress ? { nodes: nodeAddresses(network.gateway, told.networks.get(id)!) } : {}),
+      ...(network.isSealed && { isSealed: true }),
+      ...((network.ingress || network.isSealed) &&
+        { nodes: nodeAddresses(network.gateway, told.networks.get(id)!) }),
       local: facts.dataPathAddr,
       ...(network.encryption ? { encryption: network.encryption } : {}),
       peers: network.peers.map(({ addr }) => addr).sort(),

@@ -16,9 +16,11 @@ export interface DesiredNetwork {
   readonly gateway: string;
   readonly mtu: number;
   readonly internal: boolean;
+  /** Set for an internal network of a clone; see `nftables/seal.ts`. */
+  readonly isSealed?: true;
   /** Whether this is the routing mesh's network. */
   readonly ingress: boolean;
-  /** For the mesh's network only: the sorted addresses that all nodes have on it. */
+  /** For the mesh's network and sealed ones: the sorted addresses that all nodes have on it. */
   readonly nodes?: readonly string[];
   readonly local: string;
   /** Keys that encrypt the traffic to other nodes. */

@@ -9,13 +9,15 @@ export interface EngineTask {
   readonly address: string;
   /** The task's address on the mesh's network, if the node holds it in place of the container. */
   readonly standIn?: string;
+  /** Set if the node stands in at all ports, and also for its own programs. */
+  readonly isSealed?: true;
   /** Whether the task serves or drains. */
   readonly runs: boolean;
   /** Whether a safe update keeps all clients away. */
   readonly isClosed: boolean;
 }
 
-/** The node's tasks with such ports, from their assignment to their end. */
+/** The node's tasks with such ports and its sealed ones in the mesh, from their assignment to their end. */
 export function engineTasks(
   { networks, endpoints, services }: Picture,
   here: string,
@@ -30,6 +32,7 @@ export function engineTasks(
       ports: publishing.ports,
       address: own ?? onMesh,
       ...(own && { standIn: onMesh }),
+      ...(networks.get(publishing.via ?? "")?.isSealed && { isSealed: true }),
       runs: serving || draining,
       isClosed: services.get(serviceId)?.isClosed ?? false,
     }];

@@ -189,6 +189,8 @@ export interface NetworkAssignment {
   /** This node's own address on the network; absent until the managers have assigned one. */
   readonly gateway?: string;
   readonly internal: boolean;
+  /** Set for an internal network whose containers may only answer, and may not reach the host. */
+  readonly isSealed?: true;
   /**
    * Set for the network of the routing mesh. Every node is on this network while any service
    * publishes ports or has a domain.
@@ -258,7 +260,7 @@ export interface EndpointAssignment {
   readonly external?: true;
   /**
    * The ports that the task's own node publishes for it; see `Task.Publishing`. Other nodes ignore
-   * the field.
+   * the field. A sealed task in the mesh always has it with `via`, also without such ports.
    */
   readonly publishing?: { readonly ports: readonly PublishedPort[]; readonly via?: string };
   readonly nameservers?: readonly string[];

@@ -15,6 +15,7 @@ import { type Node, nodeName } from "../nodes/node.ts";
 import type { StoredFeature } from "../objects.ts";
 import { type Constraint, matches, parseConstraints } from "../services/constraint.ts";
 import type { Service } from "../services/service.ts";
+import { isOfClone } from "../stacks/clone.ts";
 import { clusterOf, type View } from "../view.ts";
 import type { ChosenNode } from "./chosen_node.ts";
 import { meshOf } from "./node_mesh.ts";
@@ -52,6 +53,7 @@ export const isPublicNode = (node: Node): boolean => internetAddressesOf(node).l
 
 /** Also answers for a node without a public address, because it can get one at any time. */
 export function exposureOn(view: View, service: ExposedService, node: Node): Exposure {
+  if (isOfClone(service.Spec.TaskTemplate)) return "closed";
   const { Founder: founder, Web } = clusterOf(view) ?? {};
   // The migration of the store records the founder, after the owner's choices.
   if (!founder) return "open";
@@ -141,6 +143,7 @@ export const hasUnknownPorts = (view: View, { Spec }: ExposedService): boolean =
 
 /** How the owner opens a service's ports on a node. A deployment would drop a label given by hand. */
 export function openingAdvice({ Spec }: ExposedService, node: Node): string {
+  if (isOfClone(Spec.TaskTemplate)) return "forward the port with ssh -L, because this is a clone";
   const before = ownLabel(Spec.Labels, OPEN_LABEL);
   const names = before ? `${before},${nodeName(node)}` : nodeName(node);
   return Spec.Labels?.["com.docker.stack.namespace"] === undefined

@@ -3,15 +3,18 @@
  * the routing mesh's network, `ingress`, but its container joins that network only if the mesh has
  * no other way to reach it.
  */
+import { isSealedTask } from "../stacks/clone.ts";
 import type { NetworkAttachment, Task } from "../tasks/task.ts";
 
 /**
  * The networks that the task's container is on. If `Publishing.Via` is set, the mesh reaches the
- * container through one of its own networks, and the mesh's network is left out.
+ * container through one of its own networks, and the mesh's network is left out. So it is for a
+ * sealed task, because that network leads outside.
  */
 export function joinedNetworks(task: Task): NetworkAttachment[] {
   const attachments = task.NetworksAttachments ?? [];
-  return attachments.filter((attachment) => !(task.Publishing?.Via && isOnMesh(task, attachment)));
+  const staysOffMesh = task.Publishing?.Via !== undefined || isSealedTask(task.Spec);
+  return attachments.filter((attachment) => !(staysOffMesh && isOnMesh(task, attachment)));
 }
 
 /** Whether this attachment is to the mesh's network, which is the one that no spec names. */

@@ -15,10 +15,11 @@ import { servedPorts } from "./served_ports.ts";
 import { isProxied, type Service } from "../services/service.ts";
 import type { PortConfig } from "../services/service_spec.ts";
 import { endpointText } from "../services/significant_spec.ts";
+import { isSealedTask } from "../stacks/clone.ts";
 import type { NetworkAttachment, Publishing, Task } from "../tasks/task.ts";
 import { knowsPublishing } from "../upgrade/known_work.ts";
 import type { View } from "../view.ts";
-import { engineName, isOnMesh } from "./mesh_attachment.ts";
+import { engineName, isOnMesh, joinedNetworks } from "./mesh_attachment.ts";
 
 /** The engine starts two processes for each port. */
 const MAX_ENGINE_PORTS = 100;
@@ -89,6 +90,14 @@ function overlayRouteOf(
     view.get("network", NetworkID)?.Spec.Internal
   );
   return areAllInternal ? undefined : route;
+}
+
+/** The id of the network through which the mesh reaches a sealed task, if the task is in the mesh. */
+export function sealedRouteOf(task: Task): string | undefined {
+  if (!isSealedTask(task.Spec)) return undefined;
+  const joined = joinedNetworks(task);
+  const usesMesh = joined.length < (task.NetworksAttachments?.length ?? 0);
+  return usesMesh ? defaultRouteOf(joined)?.NetworkID : undefined;
 }
 
 /**

@@ -42,6 +42,8 @@ export interface NetworkHost extends RulesHost {
     patterns: readonly string[],
     signal: AbortSignal,
   ): Promise<void>;
+  /** Turns IPv6 off on the bridge of a sealed network, and lets clients on 127.0.0.1 reach it. */
+  sealBridge?(bridge: string): Promise<void>;
   /** Applies the owner's firewall rules to the ports, and finds the clients that they block. */
   guardPorts(ports: NodePorts, signal: AbortSignal): Promise<Guarded>;
   /** Calls `changed` when `openMesh` must run again. Runs until the signal aborts. */

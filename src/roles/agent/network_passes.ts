@@ -315,6 +315,7 @@ export class NetworkPasses {
     const mesh = networks.find(({ ingress }) => ingress);
     const isMeshNew = operations.flatMap(bridgeMadeBy).some((id) => id === mesh?.id);
     await this.#openMesh(made, audit || isMeshNew, problems, signal);
+    await this.#sealBridges(made, problems);
     await this.#listen(made, next, problems);
 
     this.#lasting = new Set([...plan.problems.keys(), ...pass.refused.keys()]);
@@ -516,6 +517,18 @@ export class NetworkPasses {
       if (!ingress) return;
       problems.set(ingress.id, `network ${ingress.name}: ${messageOf(error)}`);
       if (error instanceof MissingProgram) this.#meshLacks = error;
+    }
+  }
+
+  /** A sealed network is not ready, and so gets no container, until its bridge is sealed. */
+  async #sealBridges({ networks }: DesiredState, problems: Map<string, string>): Promise<void> {
+    for (const { id, name, bridge, isSealed } of networks) {
+      if (!isSealed || problems.has(id)) continue;
+      try {
+        await this.#options.host.sealBridge?.(bridge);
+      } catch (error) {
+        problems.set(id, `network ${name}: ${messageOf(error)}`);
+      }
     }
   }
 

@@ -186,9 +186,11 @@ export function desiredPublished(
     for (const key of own.map((one) => `${serviceId} ${one}`)) {
       ofEngine.set(key, serving || draining ? "bound" : ofEngine.get(key) ?? "due");
     }
-    if ((!serving && !draining) || (nodeId === here && publishing?.via)) continue;
+    const via = nodeId === here ? publishing?.via : undefined;
+    // The engine publishes all ports of a task that is reached that way, unless the task is sealed.
+    if ((!serving && !draining) || (via && !picture.networks.get(via)?.isSealed)) continue;
     for (const { networkId, address } of addresses) {
-      if (networkId !== ingress.id) continue;
+      if (networkId !== (via ?? ingress.id)) continue;
       const real = { address, weight: serving ? 1 : 0, nodeId, own };
       const of = reals.get(serviceId);
       if (of) of.push(real);

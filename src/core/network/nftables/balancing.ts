@@ -43,7 +43,7 @@ const PORT = { type: "inet_service", textOf: String };
 const ADDRESS = { type: "ipv4_addr", textOf: intToIPv4 };
 
 const hex = (value: number) => `0x${value.toString(16)}`;
-const HAS_OWN_MARK = `meta mark & ${hex(OWN_MARKS.mask)} == ${hex(OWN_MARKS.value)}`;
+export const HAS_OWN_MARK = `meta mark & ${hex(OWN_MARKS.mask)} == ${hex(OWN_MARKS.value)}`;
 
 /** @param routed bridges whose packets the engine does not masquerade */
 export function balancingChains(

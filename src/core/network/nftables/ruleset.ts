@@ -6,6 +6,7 @@ import { balancingChains } from "./balancing.ts";
 import { foreignFrames } from "./foreign_frames.ts";
 import { namePortChains } from "./name_port.ts";
 import { bridgeSet, chainsByBridge, subnetSet } from "./network_sets.ts";
+import { sealChains, sealedAnswers } from "./seal.ts";
 import { declaredChain } from "./separation.ts";
 import {
   baseChain,
@@ -38,6 +39,7 @@ export function nftRuleset(
   return tableOf("ip", [
     ...balancingChains(state, mesh, routed),
     ...filterChains(state),
+    ...sealChains(state, mesh),
     ...namePortChains(state.networks),
     ...declaredChain(state),
     ...enginePortChains(state),
@@ -57,7 +59,10 @@ function filterChains(state: DesiredState): Chain[] {
     device: "iifname" | "oifname",
     name: string,
     rulesOf: Parameters<typeof chainsByBridge>[2],
-  ): Rule[] => lookUp(`${device} vmap`, chainsByBridge(name, internal, rulesOf));
+    among = internal,
+  ): Rule[] => lookUp(`${device} vmap`, chainsByBridge(name, among, rulesOf));
+  // `seal.ts` decides which packets are forwarded from and to a sealed network.
+  const unsealed = internal.filter(({ isSealed }) => !isSealed);
   const nodes = [facts.dataPathAddr, ...peers].filter(isIPv4);
   const ports = setOf([...new Set(networks.map(({ port }) => port))]);
   const sealed = new Set(networks.filter(({ encryption }) => encryption).map(({ port }) => port));
@@ -71,6 +76,7 @@ function filterChains(state: DesiredState): Chain[] {
     // address.
     baseChain("isolate", "filter hook prerouting priority -160", [
       ...standInAnswers(state),
+      ...sealedAnswers(state),
       // A container reaches no network but its own.
       rule`ip daddr ${subnetSet(networks)} iifname vmap ${ownNetwork}`,
       ...forInternal("iifname", "inside", (network) => [
@@ -118,7 +124,7 @@ function filterChains(state: DesiredState): Chain[] {
       ),
       ...forInternal("iifname", "no-exit", (network) => [
         `oifname != "${network.bridge}" ${unless("saddr", network)}drop`,
-      ]),
+      ], unsealed),
       ...forInternal("oifname", "no-entry", (network) => [
         `iifname != "${network.bridge}" ${unless("daddr", network)}drop`,
         // The containers in `leaving` reach the outside through this internal network. Let them
@@ -126,7 +132,7 @@ function filterChains(state: DesiredState): Chain[] {
         ...(network.leaving.length > 0
           ? [`iifname != "${network.bridge}" ct state new ct status & dnat == 0 drop`]
           : []),
-      ]),
+      ], unsealed),
     ]),
     // Traffic on an encrypted network must never leave in plaintext, even if the kernel's IPsec
     // policies are gone.
