@@ -1,4 +1,5 @@
 /** The mark of a stack that is a clone, and the names that its original's data has in it. */
+import { FleetError } from "../../base/errors.ts";
 import { STACKS_FOLDER } from "../containers/bind_settings.ts";
 import { cleanPath, isFolder, isInside } from "../data/data_names.ts";
 import { bool, type Infer, list, obj, opt, str } from "../json.ts";
@@ -39,6 +40,19 @@ export function cloneOf(view: View, stack: string | undefined): Clone | undefine
   const features = view.features as readonly MarkingFeature[];
   const mark = features.find(({ cloneMark }) => cloneMark)?.cloneMark?.(view, stack);
   return mark && { ...mark, Name: stack };
+}
+
+/**
+ * @param lack what a clone does not do or have, such as "has no standby"
+ * @throws FleetError conflict if the stack is a clone
+ */
+export function checkIsNoClone(view: View, stack: string, lack: string): void {
+  const clone = cloneOf(view, stack);
+  if (!clone) return;
+  throw new FleetError(
+    "conflict",
+    `${stack} is a clone, which ${lack}: do that with its original, ${clone.Of}`,
+  );
 }
 
 /** The folder that has all folders of the clone, on each node. */

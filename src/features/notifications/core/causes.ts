@@ -2,12 +2,14 @@
 import { printableSentence } from "@/src/base/printable.ts";
 import { isNodeLoss, NODE_LOSSES as LOST } from "@/src/core/problems/absent_nodes.ts";
 import { causeText, eventOf, hasOutage, namesText, plainCause } from "@/src/model/app_words.ts";
+import { STACK_LABEL } from "@/src/core/stack/naming.ts";
 import type { AppVerdict } from "@/src/model/app_verdict.ts";
 import type { Problem } from "@/src/model/problem.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Cause, News } from "../channel.model.ts";
 import { alertOf } from "./alert.ts";
 import { shortened } from "./message.ts";
+import { cloneOf, folderOfClone, hostOfClone } from "@/src/model/stacks/clone.ts";
 
 const MAX_NAME_CHARS = 150;
 const MAX_SENTENCE_CHARS = 500;
@@ -45,11 +47,25 @@ function keyOf(problem: Problem): string {
 
 export const isCrash = ({ Kind }: Cause): boolean => Kind === "tasks-fail";
 
+/** Whether the subject is a clone, or one of its services, volumes, folders or domains. */
+function isOfAnyClone(view: View, { Subject }: Problem): boolean {
+  return [...view.all("stack")].some(({ ID, Clone }) => {
+    if (!Clone) return false;
+    const service = view.byName("service", Subject);
+    if (service) return service.Spec.Labels?.[STACK_LABEL] === ID;
+    const starts = [`volume ${ID}_`, `${folderOfClone(ID)}/`, `domain ${hostOfClone(ID)}`];
+    return Subject === `stack ${ID}` || starts.some((start) => Subject.startsWith(start));
+  });
+}
+
 export function findCauses(
   view: View,
-  problems: readonly Problem[],
-  apps: readonly AppVerdict[] = [],
+  all: readonly Problem[],
+  verdicts: readonly AppVerdict[] = [],
 ): Findings {
+  // People break clones on purpose, so these raise no alert.
+  const problems = all.filter((problem) => !isOfAnyClone(view, problem));
+  const apps = verdicts.filter(({ Name }) => !cloneOf(view, Name));
   const serious = problems.filter(({ Severity }) => Severity !== "notice");
   const lost = problems.filter(({ Kind }) => LOST.includes(Kind));
   // A drained node that is off gets no message, so what it causes needs a message of its own.

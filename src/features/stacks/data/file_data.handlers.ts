@@ -5,23 +5,32 @@
 import type { RouteParts } from "@/src/api/routes/parts.ts";
 import { kindOf } from "@/src/base/errors.ts";
 import { defined } from "@/src/base/records.ts";
-import { desiredStack } from "@/src/core/stack/convert/desired.ts";
+import { sealStack } from "@/src/core/stack/seal/seal.ts";
+import { type DesiredStack, desiredStack } from "@/src/core/stack/convert/desired.ts";
 import { mountsOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
 import { NO_NEEDS } from "@/src/core/stack/load/unread_files.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Version } from "../records/model/stack.ts";
 import { IN_PROCESS } from "../request/compose_reader.handlers.ts";
 import { versionsInUse } from "../versions/model/stack_lookups.ts";
+import { cloneOf } from "@/src/model/stacks/clone.ts";
 
 /** The services and volumes that the stored files of a version describe. */
 export async function desiredByVersion(
-  { reader = IN_PROCESS }: RouteParts,
+  { own, reader = IN_PROCESS }: RouteParts,
   { Stack, File, Project, Overrides, Folder }: Version,
-) {
+): Promise<Pick<DesiredStack, "services" | "externalVolumes">> {
   const source = { File, ...defined({ Project, Overrides, Folder }) };
   // `NO_NEEDS` says that no service starts, so a missing env file of a service is no error.
   const { file } = await reader.readProject(Stack, source, NO_NEEDS);
-  return desiredStack(Stack, file);
+  const desired = desiredStack(Stack, file);
+  const { value: services } = await own.read((view) => {
+    // A clone's file names the original's data.
+    const clone = cloneOf(view, Stack);
+    if (!clone) return desired.services;
+    return sealStack(view, clone, { services: desired.services, networks: [] }).services;
+  });
+  return { services, externalVolumes: desired.externalVolumes };
 }
 
 /**

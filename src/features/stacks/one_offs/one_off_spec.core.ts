@@ -73,7 +73,9 @@ function containerLabels(spec: ServiceSpec, run: RunRequest): Labels {
 
 function inheritedLabels(labels: ServiceSpec["Labels"], dropped: readonly string[]): Labels {
   const isInherited = (name: string) => !SERVER_LABELS.test(name) && !dropped.includes(name);
-  return filterValues(labels ?? {}, (_, name) => isInherited(name));
+  // Without this label, Traefik would serve the container by its default rule.
+  const isOptOut = (name: string, value: string) => name === "traefik.enable" && value === "false";
+  return filterValues(labels ?? {}, (value, name) => isInherited(name) || isOptOut(name, value));
 }
 
 function taskTemplate(spec: ServiceSpec, run: RunRequest, file: StackFile): TaskSpec {

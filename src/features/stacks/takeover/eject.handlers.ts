@@ -18,6 +18,7 @@ import { behindRefusal } from "../images/core/files_behind.ts";
 import type { DataForCompose, EjectPlan, EjectRequest } from "./model/eject.ts";
 import { quickPlan } from "../plan/handlers/planner.ts";
 import { readAs } from "../request/read_as.handlers.ts";
+import { checkIsNoClone } from "@/src/model/stacks/clone.ts";
 
 const ASK_TIMEOUT_MS = 30_000;
 
@@ -36,6 +37,8 @@ async function planFromStore(
   signal: AbortSignal,
 ) {
   const { nodeId } = parts.own.localState();
+  // Docker Compose would run the clone's file on the original's volumes, ports and networks.
+  await readAs(parts, (view) => checkIsNoClone(view, stack, "cannot leave fleet"), signal);
   // Only the mounts of this plan count: an obstacle to a deployment does not prevent an eject.
   const { answer, behind, draft } = await quickPlan(parts, stack, request.Deploy, signal);
   const [replacedSecret] = keptSecrets(draft.files);

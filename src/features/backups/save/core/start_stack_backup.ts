@@ -33,6 +33,7 @@ import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts"
 import { checkPresent, workingNode } from "@/src/features/volumes/jobs/core/job_checks.ts";
 import { dataParts, isProjectPart } from "../../records/model/project_parts.ts";
 import { newJob, sentence, storeJob } from "../../jobs/core/job_records.ts";
+import { checkIsNoClone } from "@/src/model/stacks/clone.ts";
 
 /**
  * A scheduled backup that cannot start is recorded as failed, so that people find out.
@@ -45,6 +46,8 @@ export function startStackBackup(
 ): { id: string } {
   const { tx } = context;
   checkStackExists(tx, name);
+  // Its files name the original's data, and a restore could bring them back without the seal.
+  checkIsNoClone(tx, name, "has no backups");
   const job = newJob(context, "backup", asker);
   const { ID, StartedAt } = job;
   const { sound: Parts, missing: Missing } = sortStackParts(tx, name, scheduled);

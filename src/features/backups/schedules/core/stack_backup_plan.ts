@@ -18,6 +18,7 @@ import type { BackupPlan, KeepRules } from "@/src/model/data/volume_backup.ts";
 import { dataParts, isProjectPart } from "../../records/model/project_parts.ts";
 import { cleanPath } from "@/src/model/data/task_data.ts";
 import { versionInUse } from "@/src/features/stacks/versions/model/stack_lookups.ts";
+import { checkIsNoClone } from "@/src/model/stacks/clone.ts";
 
 type PlanRequest = ControlArgs<"stack.plan-backups">;
 
@@ -26,6 +27,7 @@ export function planStackBackups(context: ControlContext, request: PlanRequest):
   const { tx } = context;
   const { name, plan } = request;
   if (name !== ALL_STACKS) checkStackExists(tx, name);
+  checkIsNoClone(tx, name, "has no backups");
   const excluded = excludedNames(tx, request);
   putStackBackups(tx, name, {
     ...(plan && { Plan: changedPlan(context, name, plan) }),

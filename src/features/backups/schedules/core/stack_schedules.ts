@@ -19,12 +19,14 @@ import type { Service } from "@/src/model/services/service.ts";
 import { backupCover } from "./covered_data.ts";
 import { isProjectPart } from "../../records/model/project_parts.ts";
 import { jobOfStack } from "../../records/model/data_job.ts";
+import { cloneOf } from "@/src/model/stacks/clone.ts";
 
 /**
  * The plan that applies to the stack. A stack without a schedule of its own follows the common
- * plan, but with its own keep rules if it has any.
+ * plan, but with its own keep rules if it has any. A clone has none.
  */
 export function planOf(view: View, stack: string): BackupPlan | undefined {
+  if (cloneOf(view, stack)) return undefined;
   const stackPlan = view.get("backup", stack)?.Plan;
   const commonPlan = view.get("backup", ALL_STACKS)?.Plan;
   const hasOwnSchedule = stackPlan?.Schedule !== undefined;

@@ -7,6 +7,7 @@ import { currentVersion } from "../../versions/core/history.ts";
 import { dataOfStack, replicaVolumes, wasOwnedBy } from "../../data/core/own_data.ts";
 import { desiredByVersion } from "../../data/file_data.handlers.ts";
 import { isVolumeName } from "@/src/model/data/volume.ts";
+import { cloneOf, ownDataName } from "@/src/model/stacks/clone.ts";
 
 export interface OwnVolume {
   readonly name: string;
@@ -16,19 +17,20 @@ export interface OwnVolume {
 
 /**
  * The named and anonymous volumes of the stack's newest file, of its running services, and of its
- * one-off containers. Of a stack that was removed, the volumes in `only` that it has used.
+ * one-off containers. Of a stack that was removed, the volumes in `inFile` that it has used.
  * @param chosen the names of the services; an empty list means all
- * @param only if it is given, no other volume counts
+ * @param inFile if it is given, no other volume counts
  */
 export async function ownVolumes(
   parts: RouteParts,
   stack: string,
   chosen: readonly string[],
-  only: readonly string[] | undefined,
+  inFile: readonly string[] | undefined,
   signal: AbortSignal,
 ): Promise<OwnVolume[]> {
   const { own, person } = parts;
   const { value: stored } = await own.read((view) => ({
+    clone: cloneOf(view, stack),
     version: currentVersion(view, stack),
     runningSpecs: servicesOf(view, stack).map(({ Spec }) => Spec),
     listedVolumes: view.get("stack", stack)?.Data.filter((entry) => !isFolderEntry(entry)) ?? [],
@@ -36,6 +38,8 @@ export async function ownVolumes(
     usedData: dataOfStack(view, stack)
       .map(({ Name }) => ({ name: Name, isOwned: wasOwnedBy(view, stack, Name) })),
   }), signal);
+  const { clone } = stored;
+  const only = clone ? inFile?.map((name) => ownDataName(clone, name)) : inFile;
   const desired = stored.version && await desiredByVersion(parts, stored.version);
   const isWholeStack = chosen.length === 0;
   const specs = [...stored.runningSpecs, ...desired?.services ?? []]

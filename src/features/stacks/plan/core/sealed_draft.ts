@@ -10,7 +10,7 @@ import { sealStack } from "@/src/core/stack/seal/seal.ts";
 import { specOf } from "@/src/model/networks/create_request.ts";
 import type { NetworkSpec } from "@/src/model/networks/network.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
-import { type Clone, cloneOf, ownDataName } from "@/src/model/stacks/clone.ts";
+import { checkIsNoClone, type Clone, cloneOf, ownDataName } from "@/src/model/stacks/clone.ts";
 import { stackService } from "@/src/model/stacks/compose_labels.ts";
 import type { View } from "@/src/model/view.ts";
 import type { PlacedPaths } from "../../project_files/core/place_paths.ts";
@@ -27,13 +27,14 @@ export interface Asked {
 
 /**
  * Returns `asked` itself for a stack that is no clone.
- * @throws FleetError forbidden for a service or a kind of request that a clone cannot have
+ * @throws FleetError forbidden, conflict for a service or a kind of request that a clone cannot have
  */
 export function maybeSealed(view: View, request: DeployRequest, asked: Asked): Asked {
   const { objects, paths, contents } = asked;
   const clone = cloneOf(view, objects.name);
   if (!clone) return asked;
-  checkRequest(clone, request);
+  if (request.Repo) checkIsNoClone(view, clone.Name, "follows no repository");
+  if (request.Takeover) checkIsNoClone(view, clone.Name, "takes over no project of Compose");
   checkServices(clone, objects.services, request);
   // A secret with a fixed name is the original's, and a deployment would replace its data.
   const fileNames = new Map(
@@ -61,15 +62,6 @@ export function maybeSealed(view: View, request: DeployRequest, asked: Asked): A
     },
     contents: contents && withFileKeys(contents, fileNames),
   };
-}
-
-function checkRequest({ Name, Of }: Clone, { Repo, Takeover }: DeployRequest): void {
-  const what = Repo ? "follows no repository" : Takeover && "takes over no project of Compose";
-  if (!what) return;
-  throw new FleetError(
-    "forbidden",
-    `${Name} is a clone of ${Of}, and ${what}: choose another name`,
-  );
 }
 
 function checkServices(clone: Clone, specs: readonly ServiceSpec[], { Run }: DeployRequest): void {

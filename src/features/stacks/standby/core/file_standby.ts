@@ -13,6 +13,7 @@ import type { View } from "@/src/model/view.ts";
 import type { Version } from "../../records/model/stack.ts";
 import { currentVersion } from "../../versions/core/history.ts";
 import { storeStandby } from "./standby_records.ts";
+import { cloneOf } from "@/src/model/stacks/clone.ts";
 
 interface PlannedStandby {
   readonly field: Pick<Version, "Standby">;
@@ -33,6 +34,7 @@ export function plannedStandby(
   stack: string,
   { file, person }: { readonly file: StackFile; readonly person: Person | undefined },
 ): PlannedStandby {
+  if (cloneOf(view, stack)) return { field: {}, lines: [], warnings: [] };
   const asked = standbyInFile(file);
   const warnings = standbyKeyWarnings(file);
   if (person === undefined || person.role === "administrator") {
@@ -77,7 +79,8 @@ export function applyFileStandby(
   asked: FileStandby | undefined,
 ): void {
   const present = tx.get("stack", name)?.Standby;
-  if (asked?.Switch === "on") {
+  // The first version of a clone is the original's.
+  if (asked?.Switch === "on" && !cloneOf(tx, name)) {
     const { EveryMs, TakeOverMs } = asked;
     storeStandby(tx, name, { ...present, EveryMs, TakeOverMs, IsFromFile: true });
   } else if (endsStandby(present, asked)) {

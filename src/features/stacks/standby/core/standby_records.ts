@@ -16,6 +16,7 @@ import type { View } from "@/src/model/view.ts";
 import { storeStack } from "../../records/core/data_list.ts";
 import { servicesOf } from "../../records/core/stack_services.ts";
 import { appsCovering } from "@/src/core/data/standby/covered_data.ts";
+import { checkIsNoClone } from "@/src/model/stacks/clone.ts";
 
 export interface StandbyCall {
   readonly name: string;
@@ -40,6 +41,7 @@ export function switchStandby({ tx }: ControlContext, { name, off, times }: Stan
     storeStandby(tx, name, undefined);
     return null;
   }
+  checkIsNoClone(tx, name, "has no standby");
   // A stack of `docker stack deploy` has only its services.
   if (!tx.get("stack", name)) storeStack(tx, name);
   const { IsFromFile: _, ...earlier }: AppStandby = tx.get("stack", name)!.Standby ??

@@ -14,6 +14,7 @@ import {
 } from "@/src/features/backups/records/model/repository_check.ts";
 import type { AppBackup } from "../app_status.model.ts";
 import type { App, AppData } from "./apps.ts";
+import { cloneOf } from "@/src/model/stacks/clone.ts";
 
 export function backupOfApp(view: View, app: App): AppBackup {
   if (app.data.length === 0) return backupOfProjectFiles(view, app);
@@ -67,6 +68,7 @@ const stackBackups = (view: View, { kind, name }: App) =>
 
 /** The app's data, without the data that a person has left out of its backups. */
 function dataToSave(view: View, app: App): AppData[] {
+  if (app.kind === "stack" && cloneOf(view, app.name)) return [];
   const leftOut = stackBackups(view, app)?.Exclude ?? [];
   return app.data.filter(({ volume }) => !leftOut.includes(volume.ID));
 }

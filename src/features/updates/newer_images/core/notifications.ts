@@ -12,6 +12,7 @@ import type { Tag } from "../model/tag.ts";
 import { DAY_MS, dueTags, MAX_TRIES } from "./tag_checks.ts";
 import { watchedTags } from "./watched_services.ts";
 import { listUpdates } from "./outdated_report.ts";
+import { isOfClone } from "@/src/model/stacks/clone.ts";
 
 /** A registry's outage passes by itself, so only checks that fail for this long are a problem. */
 const FAILING_DAYS = 3;
@@ -30,7 +31,9 @@ export function notice(view: View, sinceMs: number, nowMs: number): Notice | und
   const isAwaited = (image: string) => (view.get("tag", image)?.Tries ?? 0) <= MAX_TRIES;
   if (![...view.all("tag")].some(hasNewEntries)) return undefined;
   if (dueTags(view, nowMs).some(([image]) => isAwaited(image))) return undefined;
-  const outdated = listUpdates(view, nowMs).filter(({ Updates }) => Updates.some(isNew));
+  const outdated = listUpdates(view, nowMs).filter(({ Service, Updates }) =>
+    Updates.some(isNew) && !isOfClone(view.byName("service", Service)?.Spec.TaskTemplate)
+  );
   if (outdated.length === 0) return undefined;
   const subject = outdated.length === 1 ? "1 service has" : `${outdated.length} services have`;
   return {

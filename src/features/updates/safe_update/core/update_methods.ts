@@ -24,6 +24,7 @@ import {
   setHold,
   shortSentence,
 } from "../../job/core/records.ts";
+import { checkIsNoClone } from "@/src/model/stacks/clone.ts";
 import { beginScheduled } from "./unattended.ts";
 import type { DeploymentOrder } from "@/src/features/stacks/plan/deploy_arguments.model.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
@@ -92,6 +93,7 @@ function changeSettings(
   if (specs.length === 0 && !storedStack(tx, name)) {
     throw new FleetError("not-found", `there is no stack ${name}: see fleet stack ls`);
   }
+  if (settings.Schedule) checkIsNoClone(tx, name, "runs no schedule");
   const old = tx.get("update", name)?.Settings ?? {};
   const { coverOf, changedExclusions } = checkpointHooks(tx);
   const change = { old: old.Exclude ?? [], exclude: settings.Exclude ?? [], include };
