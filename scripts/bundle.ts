@@ -31,12 +31,16 @@ export const RUN_FLAGS: readonly string[] = [
   "--unstable-net",
   V8_FLAGS,
 ];
-/**
- * Extra flags for every command except `fleet agent`. Without them, Deno reads all dynamically
- * imported files at start-up, which takes half of a short command's time. The agent must read
- * them all, because its cache folder can be deleted while it runs.
- */
-export const COMMAND_FLAGS: readonly string[] = ["--unstable-lazy-dynamic-imports"];
+/** Extra flags for every command except `fleet agent`. */
+export const COMMAND_FLAGS: readonly string[] = [
+  // Without this, Deno reads all dynamically imported files at start-up, which takes half of a short
+  // command's time. The agent must read them all, because its cache folder can be deleted.
+  "--unstable-lazy-dynamic-imports",
+  // Deno caches a script's compiled code before it runs, so only `--no-lazy` gets its functions into
+  // the cache. With a large young generation, a short command collects no garbage. Together they
+  // save a sixth of its time, for memory that the agent cannot spare.
+  "--v8-flags=--no-lazy,--min-semi-space-size=16",
+];
 
 /**
  * Fills `folder` with the bundle of `main.ts`, that of the name server's thread, `install.sh`, the

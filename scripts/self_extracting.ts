@@ -194,9 +194,10 @@ need_deno() { check_machine; unpack "$deno" ${number(length + 1 + appSize)} ${
   } unpack_deno; }
 whole "$app" || need_app
 whole "$deno" || need_deno
-more="${commandFlags.join(" ")}"
+# V8 refuses code that was cached with other flags, so commands and agents each have a cache.
+more="${commandFlags.join(" ")}" compiled=.deno/commands
 case \${1-} in agent)
-  more=
+  more= compiled=.deno
   # Compare checksums, too: damage on a disk can leave a file's size and time unchanged. Only an agent takes the
   # time for this.
   check_machine
@@ -209,7 +210,7 @@ case \${1-} in agent)
 esac
 [ -O "$base" ] && [ -O "$app" ] && [ -O "$deno" ] ||
   fail "$base belongs to another user: set FLEET_CACHE_DIR to a folder of your own"
-export FLEET_EXECUTABLE="$self" DENO_DIR="$app/.deno" DENO_NO_UPDATE_CHECK=1
+export FLEET_EXECUTABLE="$self" DENO_DIR="$app/$compiled" DENO_NO_UPDATE_CHECK=1
 exec "$deno/deno" ${flags.join(" ")} $more "$app/main.js" "$@"
 exit 126
 `;
