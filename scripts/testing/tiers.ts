@@ -48,8 +48,6 @@ const RELEASE_TESTS: readonly string[] = [
   "home/guides_setups",
   // CI has reboots in networks/without_manager, and a full disk in services/bad_input.
   "home/hard_times",
-  // CI has a web server on port 80 in guides/quick_start.
-  "home/addresses",
   // CI has these rules in tests/scenario/stacks/blocked_services_test.ts.
   "home/mistakes",
   // CI has kept subnets in tests/scenario, and takeovers and ejects in stacks/up and stacks/eject.
