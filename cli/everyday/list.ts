@@ -13,7 +13,7 @@ import { fullName } from "./short_names.ts";
 import { poorHealth } from "@/src/model/tasks/task_health.ts";
 import { errorWithRestarts, shownState } from "@/src/model/tasks/task_restarts.ts";
 import { portTexts } from "@/src/model/ports/port_texts.ts";
-import { sharesOf } from "@/src/model/services/sharing.ts";
+import { sharingOf } from "@/src/model/services/sharing.ts";
 import { hideSecretVariables, withoutValue } from "@/src/model/access/hidden_values.ts";
 import { show } from "../show.ts";
 
@@ -111,7 +111,7 @@ function addressOf(task: ApiTask, node: ApiNode | undefined): string {
   const addresses = (task.NetworksAttachments ?? []).flatMap(({ Addresses }) => Addresses ?? [])
     .map((address) => address.replace(/\/\d+$/, ""));
   // A container in the network of another one is not reached at the node's address.
-  const hasJoined = sharesOf(task.Spec.ContainerSpec)
+  const hasJoined = sharingOf(task.Spec.ContainerSpec)
     .some(({ key, kind }) => key === "network_mode" && kind !== "mode");
   return addresses.join(",") || (hasJoined ? "" : node?.Status.Addr ?? "");
 }

@@ -1,7 +1,7 @@
 /** Connects a container to the networks of its task. */
 import { messageOf } from "../../base/errors.ts";
 import { withoutLength } from "../../model/networks/network.ts";
-import { sharesOf } from "../../model/services/sharing.ts";
+import { sharingOf } from "../../model/services/sharing.ts";
 import type { Task } from "../../model/tasks/task.ts";
 import { type ContainerEndpoint, endpointSettings } from "./container_networks.ts";
 import { type EngineApi, engineCall, engineGet } from "./engine.ts";
@@ -12,7 +12,7 @@ const pathOf = ({ network }: ContainerEndpoint): string =>
 
 /** The engine lets a member of another container's network join one, and then never starts it. */
 export const joinsNetwork = ({ Spec }: Task): boolean =>
-  sharesOf(Spec.ContainerSpec).some(({ key }) => key === "network_mode");
+  sharingOf(Spec.ContainerSpec).some(({ key }) => key === "network_mode");
 
 export async function connect(
   engine: EngineApi,

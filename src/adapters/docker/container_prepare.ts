@@ -11,7 +11,7 @@ import { containerRequest } from "./container_request.ts";
 import { engineCall, EngineError, engineJson, takesAllNetworks } from "./engine.ts";
 import { checkFirstPorts } from "./host_ports.ts";
 import type { Inspection } from "./inspection.ts";
-import { withShares } from "./joined_containers.ts";
+import { withOwners } from "./joined_containers.ts";
 import { inPlace } from "./relabel.ts";
 import { freeName } from "./taken_name.ts";
 import type { TaskContainer } from "./task_container.ts";
@@ -45,7 +45,7 @@ export async function createContainer(
   const several = await container.talk(() => takesAllNetworks(engine));
   const plain = containerRequest(task, node, files, networks, several);
   const own = await container.talk(async () => await logLimit?.add(plain, image) ?? plain);
-  const body = await container.talk(() => withShares(engine, task, own, signal));
+  const body = await container.talk(() => withOwners(engine, task, own, signal));
   const name = encodeURIComponent(taskName(task));
   const { Mounts = [] } = body["HostConfig"] as { Mounts?: readonly WantedMount[] };
   await container.talk(() => checkComposeWriters(engine, task, node.hostname, signal));

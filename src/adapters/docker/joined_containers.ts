@@ -1,5 +1,5 @@
 /** Gives a task's container the namespaces and volumes of the host or of other containers. */
-import { type Share, sharesOf } from "../../model/services/sharing.ts";
+import { type SharingEntry, sharingOf } from "../../model/services/sharing.ts";
 import type { Task } from "../../model/tasks/task.ts";
 import { type EngineApi, engineFind } from "./engine.ts";
 import type { Inspection } from "./inspection.ts";
@@ -14,7 +14,7 @@ const FIELDS = { network_mode: "NetworkMode", pid: "PidMode", ipc: "IpcMode" } a
  * Completes the body of `POST /containers/create`.
  * @throws Error if a container is missing, or is not the task's to join
  */
-export async function withShares(
+export async function withOwners(
   engine: EngineApi,
   task: Task,
   request: Json,
@@ -22,9 +22,9 @@ export async function withShares(
 ): Promise<Json> {
   const host: Json & { VolumesFrom?: string[] } = { ...request["HostConfig"] as Json };
   const body: Json = { ...request, HostConfig: host };
-  for (const share of sharesOf(task.Spec.ContainerSpec)) {
-    const { key, kind, name, access } = share;
-    const id = kind === "mode" ? undefined : await containerOf(engine, task, share, signal);
+  for (const sharing of sharingOf(task.Spec.ContainerSpec)) {
+    const { key, kind, name, access } = sharing;
+    const id = kind === "mode" ? undefined : await containerOf(engine, task, sharing, signal);
     if (key === "volumes_from") (host.VolumesFrom ??= []).push(access ? `${id}:${access}` : id!);
     else host[FIELDS[key]] = id === undefined ? name : `container:${id}`;
     if (key !== "network_mode") continue;
@@ -39,7 +39,7 @@ export async function withShares(
 async function containerOf(
   engine: EngineApi,
   task: Task,
-  { key, kind, name }: Share,
+  { key, kind, name }: SharingEntry,
   signal: AbortSignal,
 ): Promise<string> {
   const find = (reference: string) =>

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { makeTask } from "@/tests/support/make_task.ts";
 import type { EngineApi } from "./engine.ts";
-import { withShares } from "./joined_containers.ts";
+import { withOwners } from "./joined_containers.ts";
 import { LABEL } from "./labels.ts";
 import { grantedSettings } from "./setting_request.ts";
 
@@ -15,8 +15,8 @@ Deno.test("a node joins one of fleet's containers only if the scheduler has chos
     version: () => Promise.resolve("1.44"),
   };
   const { signal } = new AbortController();
-  await assert.rejects(withShares(engine, joining("container:c1"), {}, signal), /belongs to fleet/);
-  await assert.rejects(withShares(engine, joining("service:db"), {}, signal), /container of db/);
+  await assert.rejects(withOwners(engine, joining("container:c1"), {}, signal), /belongs to fleet/);
+  await assert.rejects(withOwners(engine, joining("service:db"), {}, signal), /container of db/);
 });
 
 Deno.test("a node refuses the host's namespaces if no manager has checked them", () => {

@@ -8,7 +8,7 @@ import {
   tmpfsParts,
 } from "../../model/containers/container_settings.ts";
 import { securityOptions } from "../../model/containers/security_options.ts";
-import { hostShares } from "../../model/services/sharing.ts";
+import { hostSharing } from "../../model/services/sharing.ts";
 import { settingAccesses } from "../../model/access/setting_access.ts";
 import type { Task } from "../../model/tasks/task.ts";
 import { cleanPath } from "../../model/data/task_data.ts";
@@ -22,7 +22,7 @@ const OPEN_PATHS = "systempaths=unconfined";
 export function grantedSettings({ Spec, SettingsChecked }: Task): ContainerSettings {
   checkSettingLabels(Spec.ContainerSpec ?? {});
   const keys = settingAccesses(Spec.ContainerSpec).map(({ key }): string => key).concat(
-    hostShares(Spec.ContainerSpec ?? {}),
+    hostSharing(Spec.ContainerSpec ?? {}),
   );
   if (keys.length === 0 || SettingsChecked) return settingsOf(Spec.ContainerSpec);
   throw new FleetError(

@@ -2,7 +2,7 @@ import { devicesOf, isPrivileged } from "../../model/access/host_access.ts";
 import type { ContainerSpec, Mount } from "../../model/containers/container_spec.ts";
 import type { ServiceSpec } from "../../model/services/service_spec.ts";
 import { trimmed } from "../../model/services/significant_spec.ts";
-import { hostShares } from "../../model/services/sharing.ts";
+import { hostSharing } from "../../model/services/sharing.ts";
 import { matesOf } from "../../model/services/sharing_group.ts";
 import { isTerminal } from "../../model/tasks/task_state.ts";
 import { clusterOf, type View } from "../../model/view.ts";
@@ -108,7 +108,7 @@ function* ofContainer(container: ContainerSpec): Generator<HostAccess, undefined
     const what = ofMount(mount);
     if (what !== undefined) yield { what, detail: mount };
   }
-  for (const what of hostShares(container)) yield { what };
+  for (const what of hostSharing(container)) yield { what };
   if (isPrivileged(container)) yield { what: "privileges" };
   for (const detail of devicesOf(container)) yield { what: `the device ${detail.host}`, detail };
   yield* settingAccesses(container);

@@ -1,6 +1,6 @@
 import { FleetError } from "../../base/errors.ts";
 import type { ServiceSpec } from "../../model/services/service_spec.ts";
-import { MAX_SHARING, memberNames, ownerNames, sharesOf } from "../../model/services/sharing.ts";
+import { MAX_SHARING, memberNames, ownerNames, sharingOf } from "../../model/services/sharing.ts";
 import { isSameStack, matesOf } from "../../model/services/sharing_group.ts";
 import type { View } from "../../model/view.ts";
 
@@ -9,7 +9,7 @@ import type { View } from "../../model/view.ts";
  * @throws FleetError invalid
  */
 export function checkOwners(view: View, spec: ServiceSpec): void {
-  if (sharesOf(spec.TaskTemplate?.ContainerSpec).length + memberNames(spec).length === 0) return;
+  if (sharingOf(spec.TaskTemplate?.ContainerSpec).length + memberNames(spec).length === 0) return;
   for (const name of ownerNames(spec.TaskTemplate)) {
     const owner = view.byName("service", name);
     if (!owner || isSameStack(owner.Spec, spec)) continue;

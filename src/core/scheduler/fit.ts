@@ -5,7 +5,7 @@
 import { timeMs } from "../../model/meta.ts";
 import { type Node, nodeName } from "../../model/nodes/node.ts";
 import { isOneOff } from "../../model/services/one_off.ts";
-import { sharesOf } from "../../model/services/sharing.ts";
+import { sharingOf } from "../../model/services/sharing.ts";
 import { projectOf } from "../../model/stacks/project_home.ts";
 import { attachmentsOf } from "../../model/tasks/attachments.ts";
 import { slotName, type Task } from "../../model/tasks/task.ts";
@@ -74,7 +74,7 @@ export function fitOfApp(view: View, stack: string, node: Node): Fit {
  */
 function followsItsProject(view: View, task: Task): boolean {
   if (projectOf(view.get("service", task.ServiceID ?? "")?.Spec) === undefined) return false;
-  if (sharesOf(task.Spec.ContainerSpec).some(({ kind }) => kind === "container")) return false;
+  if (sharingOf(task.Spec.ContainerSpec).some(({ kind }) => kind === "container")) return false;
   const isData = (path: string): boolean =>
     recordsAround(view, path).some(({ Places }) => Places.some(({ Users }) => Users?.length));
   return folderTies(view, task).every(({ name }) => isData(name));

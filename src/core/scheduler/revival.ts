@@ -9,7 +9,7 @@ import { isOldAddress } from "../../model/networks/renumbering.ts";
 import { generationOf } from "../../model/data/data_records.ts";
 import type { Service } from "../../model/services/service.ts";
 import type { TaskSpec } from "../../model/services/service_spec.ts";
-import { sharesOf } from "../../model/services/sharing.ts";
+import { sharingOf } from "../../model/services/sharing.ts";
 import { endpointText, significant } from "../../model/services/significant_spec.ts";
 import { isEvicted, type Task } from "../../model/tasks/task.ts";
 import { dataNames } from "../../model/data/task_data.ts";
@@ -32,7 +32,7 @@ export function keepersOf(view: View, service: Service): (task: Task) => Task | 
     const old = newest.get(placeOf(task));
     if (!old?.Kept || !view.get("node", old.NodeID ?? "")) return undefined;
     // The container refers to one outside fleet by an id, and that one may have been replaced.
-    const joinsPlain = sharesOf(old.Spec.ContainerSpec).some(({ kind }) => kind === "container");
+    const joinsPlain = sharingOf(old.Spec.ContainerSpec).some(({ kind }) => kind === "container");
     if (joinsPlain && !old.RunningAt && ["failed", "rejected"].includes(old.Status.State)) return;
     const isBeside = task.DesiredState !== "ready" && !isTerminal(old.Status.State) &&
       old.DesiredState === "running";

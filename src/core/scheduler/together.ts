@@ -6,7 +6,7 @@ import {
   memberNames,
   ownerNames,
   sharesNamespace,
-  sharesOf,
+  sharingOf,
 } from "../../model/services/sharing.ts";
 import {
   admits,
@@ -42,7 +42,7 @@ export const isSharing = (
   view: View,
   { Spec, ServiceID = "" }: Pick<Task, "Spec" | "ServiceID">,
 ): boolean =>
-  sharesOf(Spec.ContainerSpec).some(({ kind }) => kind !== "mode") ||
+  sharingOf(Spec.ContainerSpec).some(({ kind }) => kind !== "mode") ||
   memberNames(view.get("service", ServiceID)?.Spec ?? {}).length > 0;
 
 interface Pending {
@@ -200,7 +200,7 @@ function besideFilter(names: readonly string[], passes: (nodeId: string) => bool
 
 /** Managers do not know a host's own containers. The node that had one probably still has it. */
 function nearContainer(view: View, task: Task): Task {
-  if (!sharesOf(task.Spec.ContainerSpec).some(({ kind }) => kind === "container")) return task;
+  if (!sharingOf(task.Spec.ContainerSpec).some(({ kind }) => kind === "container")) return task;
   const { NodeID, RunningAt } = view.get("task", task.Replaces ?? "") ?? {};
   return NodeID && RunningAt ? { ...task, PreferredNodeID: NodeID } : task;
 }

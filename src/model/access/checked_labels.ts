@@ -9,7 +9,7 @@ import { otherSpelling, withOwnLabel } from "../labels/own_labels.ts";
 import type { Service } from "../services/service.ts";
 import { DOMAIN_LABEL, LOGINS_LABEL } from "../domains/service_domains.ts";
 import type { ServiceSpec } from "../services/service_spec.ts";
-import { hostShares } from "../services/sharing.ts";
+import { hostSharing } from "../services/sharing.ts";
 import { settingAccesses } from "./setting_access.ts";
 
 type Checked = Pick<Service, "CheckedLabels">;
@@ -34,7 +34,7 @@ function settingEntries(spec: ServiceSpec | undefined): string[] {
   const container = spec?.TaskTemplate?.ContainerSpec;
   const settings = settingAccesses(container)
     .map(({ key, detail }) => `${key}=${JSON.stringify(detail)}`);
-  return [...settings, ...hostShares(container ?? {})];
+  return [...settings, ...hostSharing(container ?? {})];
 }
 
 /** The labels and settings of a spec that count only after a check. */

@@ -6,7 +6,7 @@
 import { FleetError } from "../../base/errors.ts";
 import type { Policy } from "../cluster/cluster.ts";
 import type { ContainerSpec } from "../containers/container_spec.ts";
-import { hostShares } from "../services/sharing.ts";
+import { hostSharing } from "../services/sharing.ts";
 import { ownLabel } from "../labels/own_labels.ts";
 import { settingAccesses } from "./setting_access.ts";
 
@@ -92,8 +92,8 @@ export interface PolicyNeed {
  */
 export function* policyNeeds(container: ContainerSpec): Generator<PolicyNeed, undefined> {
   if (isPrivileged(container)) yield { what: "privileged containers", setting: "Privileged" };
-  const shares = hostShares(container).join(", ");
-  if (shares) yield { what: `containers with ${shares}`, setting: "Privileged" };
+  const entries = hostSharing(container).join(", ");
+  if (entries) yield { what: `containers with ${entries}`, setting: "Privileged" };
   const devices = devicesOf(container).map(({ host }) => host);
   if (devices.length > 0) {
     yield { what: `devices of the host (${devices.join(", ")})`, setting: "Devices" };

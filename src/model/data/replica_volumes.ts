@@ -8,7 +8,7 @@ import { ownLabel } from "../labels/own_labels.ts";
 import { isAnonymous, VOLUMES_LABEL } from "./volume.ts";
 import type { Mount } from "../containers/container_spec.ts";
 import type { TaskSpec } from "../services/service_spec.ts";
-import { sharesOf } from "../services/sharing.ts";
+import { sharingOf } from "../services/sharing.ts";
 import { followsCompose, REPLICAS_LABEL, UNNAMED_LABEL } from "../stacks/compose_labels.ts";
 
 /** A replica's slot, or for a global service the id of its node. */
@@ -40,7 +40,7 @@ export function withReplicaVolumes(spec: TaskSpec, replica: Replica | undefined)
   const container = spec.ContainerSpec;
   if (replica === undefined || !container?.Mounts?.some(isNamedByFleet)) return spec;
   // With `volumes_from`, the volumes are another service's, and all replicas get the same ones.
-  if (sharesOf(container).some(({ key }) => key === "volumes_from")) return spec;
+  if (sharingOf(container).some(({ key }) => key === "volumes_from")) return spec;
   const Mounts = container.Mounts.map((mount) => mountOfReplica(mount, replica));
   if (Mounts.every((mount, i) => mount === container.Mounts![i])) return spec;
   return { ...spec, ContainerSpec: { ...container, Mounts } };

@@ -34,7 +34,7 @@ const OWNER = /^(service|container):([a-zA-Z0-9][\w.-]*)(?::(ro|rw))?$/;
 export const MAX_SHARING = 100;
 
 /** One entry of a sharing label, such as `service:shop_db:ro` or `host`. */
-export interface Share {
+export interface SharingEntry {
   readonly key: SharingKey;
   /** A `container` is one that fleet does not manage. */
   readonly kind: "service" | "container" | "mode";
@@ -48,30 +48,30 @@ export interface Share {
  * Parses one entry. Text that names no owner gets the kind `mode`, even if it is no valid mode;
  * {@link checkSharing} refuses it then.
  */
-export function parseShare(key: SharingKey, text: string): Share {
+export function parseSharing(key: SharingKey, text: string): SharingEntry {
   const [, kind, name, access] = OWNER.exec(text) ?? [];
   if (!name || (access && key !== "volumes_from")) return { key, kind: "mode", name: text };
-  return { key, kind: kind as Share["kind"], name, ...(access ? { access } : {}) };
+  return { key, kind: kind as SharingEntry["kind"], name, ...(access ? { access } : {}) };
 }
 
-export const shareText = ({ kind, name, access }: Share): string =>
+export const sharingText = ({ kind, name, access }: SharingEntry): string =>
   kind === "mode" ? name : `${kind}:${name}${access ? `:${access}` : ""}`;
 
-export function sharesOf(container: ContainerSpec | undefined): Share[] {
-  const shares: Share[] = [];
+export function sharingOf(container: ContainerSpec | undefined): SharingEntry[] {
+  const entries: SharingEntry[] = [];
   for (const key of SHARING_KEYS) {
     const value = container?.Labels?.[SHARING_LABELS[key]];
     if (value === undefined) continue;
     const texts = key === "volumes_from" ? value.split(",") : [value];
-    for (const text of texts) shares.push(parseShare(key, text));
+    for (const text of texts) entries.push(parseSharing(key, text));
   }
-  return shares;
+  return entries;
 }
 
 /** The names of the services that a task joins. */
 export function ownerNames(spec: TaskSpec | undefined): string[] {
-  const shares = sharesOf(spec?.ContainerSpec).filter(({ kind }) => kind === "service");
-  return [...new Set(shares.map(({ name }) => name))];
+  const entries = sharingOf(spec?.ContainerSpec).filter(({ kind }) => kind === "service");
+  return [...new Set(entries.map(({ name }) => name))];
 }
 
 /** The names of the services that may join this one. */
@@ -83,19 +83,19 @@ export const memberNames = ({ Labels }: ServiceSpec): string[] =>
  * program, and its namespaces do not.
  */
 export const sharesNamespace = (spec: TaskSpec, owner: string): boolean =>
-  sharesOf(spec.ContainerSpec).some(({ key, kind, name }) =>
+  sharingOf(spec.ContainerSpec).some(({ key, kind, name }) =>
     key !== "volumes_from" && kind === "service" && name === owner
   );
 
 /** The settings that reach the host or one of its own containers, such as `pid: host`. */
-export const hostShares = (container: ContainerSpec): string[] =>
-  sharesOf(container)
+export const hostSharing = (container: ContainerSpec): string[] =>
+  sharingOf(container)
     .filter(({ kind, name }) => kind === "container" || (kind === "mode" && name === "host"))
-    .map((share) => `${share.key}: ${shareText(share)}`);
+    .map((sharing) => `${sharing.key}: ${sharingText(sharing)}`);
 
 /** Refuses what the engine would refuse on the node. @throws FleetError invalid */
 export function checkSharing(spec: ServiceSpec): void {
-  for (const [i, { key, kind, name }] of sharesOf(spec.TaskTemplate?.ContainerSpec).entries()) {
+  for (const [i, { key, kind, name }] of sharingOf(spec.TaskTemplate?.ContainerSpec).entries()) {
     if (i >= MAX_SHARING) badField(key, `at most ${MAX_SHARING} entries`);
     if (kind === "mode" && !MODES[key].includes(name)) {
       const forms = [...MODES[key], "service:NAME"].join(", ");

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { FleetError } from "@/src/base/errors.ts";
 import { checkProblems } from "@/src/features/backups/checks/core/check_problems.ts";
-import { DAY_MS, nextReadMs, nextShare } from "@/src/features/backups/checks/core/read_rounds.ts";
+import { DAY_MS, nextReadMs, nextSubset } from "@/src/features/backups/checks/core/read_rounds.ts";
 import { stackProblems } from "@/src/features/backups/schedules/core/stack_backup_problems.ts";
 import type { Inspection } from "@/src/features/backups/checks/check_calls.model.ts";
 import type {
@@ -29,7 +29,7 @@ async function checkedWorld() {
     if (isAfterRepair) disk.Damage = { ...disk.Damage!, Files: [], IsRepaired: true };
     const Round = read === "nothing"
       ? known?.Round
-      : nextShare(known?.Round, { LastAt: at, Bytes: GIB });
+      : nextSubset(known?.Round, { LastAt: at, Bytes: GIB });
     return { ...disk, CheckedAt: at, Round };
   });
   await world.lead();
@@ -75,7 +75,11 @@ Deno.test("a usual repository is read in a month, and every one within the daily
       day++
     ) {
       if (nextReadMs(round, limit! * GIB) > day * DAY_MS) continue;
-      round = nextShare(round, { LastAt: timeText(day * DAY_MS), Bytes: gib! * GIB }, limit! * GIB);
+      round = nextSubset(
+        round,
+        { LastAt: timeText(day * DAY_MS), Bytes: gib! * GIB },
+        limit! * GIB,
+      );
     }
     assert.equal(day - timeMs(round.StartedAt) / DAY_MS, days);
   }
@@ -98,7 +102,7 @@ Deno.test("one check follows a round of backups, and one a day reads data", asyn
   assert.ok((await world.ask(`${SHOP}/backups`))[0].CheckedAt);
   await world.lead();
   await world.clock.advance(DAY_MS * 1.1);
-  assert.deepEqual(world.asked.map(({ read }) => read), ["share", "nothing", "share"]);
+  assert.deepEqual(world.asked.map(({ read }) => read), ["subset", "nothing", "subset"]);
 });
 
 Deno.test("a limit of 0 reads no data, and a running check holds no backup back", async () => {
@@ -211,7 +215,7 @@ Deno.test("all data is read once after a restore has met damage that the structu
   await world.ask(`${SHOP}/restore`, {});
   await world.clock.advance(5_000);
   await world.backUp();
-  assert.deepEqual(world.asked.map(({ read }) => read), ["share", "nothing", "all", "nothing"]);
+  assert.deepEqual(world.asked.map(({ read }) => read), ["subset", "nothing", "all", "nothing"]);
 });
 
 Deno.test("no worker gets the person's password, and a failed check is a problem until a retry", async () => {

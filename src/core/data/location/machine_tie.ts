@@ -11,7 +11,7 @@ import type { View } from "../../../model/view.ts";
 import { folderTies } from "./project_folders.ts";
 import { dataOf, isLabelledAnywhere, staysWithData } from "./task_data.ts";
 import { nodeForProject, projectOf } from "../../../model/stacks/project_home.ts";
-import { sharesOf } from "../../../model/services/sharing.ts";
+import { sharingOf } from "../../../model/services/sharing.ts";
 import { standbyOf } from "../../../model/stacks/standby.ts";
 
 /**
@@ -57,7 +57,7 @@ function allowedMachine(
  * move with the project, so the task stays where it began.
  */
 const joinsOutsideContainer = ({ Spec }: Task): boolean =>
-  sharesOf(Spec.ContainerSpec).some(({ kind }) => kind === "container");
+  sharingOf(Spec.ContainerSpec).some(({ kind }) => kind === "container");
 
 /** Whether the task's project has a standby, so that its tie moves with the project. */
 export function leavesWithProject(view: View, task: Task): boolean {

@@ -4,14 +4,14 @@
  */
 import { ownValue } from "../../../base/own_value.ts";
 import { nearest } from "../../../base/nearest.ts";
-import { discardsPorts, sharesIn } from "../convert/sharing.ts";
+import { discardsPorts, sharingIn } from "../convert/sharing.ts";
 import type { ServiceEntry, StackFile } from "../stack_file.ts";
 import type { Fail, Note } from "./check_networks.ts";
 
 const isGlobal = ({ deploy }: ServiceEntry): boolean => deploy?.mode?.startsWith("global") ?? false;
 
 /** Checks `network_mode`, `pid`, `ipc` and `volumes_from` against the rest of the file. */
-export function checkShares(
+export function checkSharingEntries(
   { services }: StackFile,
   fail: Fail,
   note: Note,
@@ -24,7 +24,7 @@ export function checkShares(
     if (discardsPorts(entry) && entry.ports?.length) {
       note(pathTo("ports"), `no effect with network_mode: ${entry.network_mode}, as with Docker`);
     }
-    for (const { key, kind, name } of sharesIn(entry, services)) {
+    for (const { key, kind, name } of sharingIn(entry, services)) {
       if (kind !== "service") continue;
       const owner = ownValue(services, name);
       if (!owner) {

@@ -6,7 +6,7 @@ import { messageOf } from "../../../base/errors.ts";
 import { parseConstraints } from "../../../model/services/constraint.ts";
 import { validateServiceSpec } from "../../../model/services/validate_service.ts";
 import { convertService } from "../convert/convert_service.ts";
-import { checkShares } from "./check_sharing.ts";
+import { checkSharingEntries } from "./check_sharing.ts";
 import { predecessorsOf } from "../convert/sharing.ts";
 import { nearest } from "../../../base/nearest.ts";
 import type { ServiceEntry, StackFile } from "../stack_file.ts";
@@ -25,7 +25,7 @@ export function checkReferences(file: StackFile, fail: Fail, note: Note): void {
     checkUsedObjects(service, entry, file, fail);
     noteMissingDependencies(service, entry, file, note);
   }
-  checkShares(file, fail, note);
+  checkSharingEntries(file, fail, note);
   const cycle = findCycle(file.services);
   if (cycle) {
     fail(["services", cycle[0]!, "depends_on"], `waits for itself: ${cycle.join(" -> ")}`);

@@ -3,7 +3,7 @@
  * anonymous volumes names, and the member must mount the same ones.
  */
 import type { ServiceSpec } from "../../../model/services/service_spec.ts";
-import { sharesOf } from "../../../model/services/sharing.ts";
+import { sharingOf } from "../../../model/services/sharing.ts";
 import { mountsOf, pathOf, unnamedVolumes, withVolumes } from "./unnamed_volumes.ts";
 
 /**
@@ -33,12 +33,12 @@ function withInheritedVolumes(
   owners: SpecsByName,
 ): ServiceSpec {
   let spec = member;
-  for (const share of sharesOf(member.TaskTemplate?.ContainerSpec)) {
-    if (share.key !== "volumes_from" || share.kind !== "service") continue;
-    const inherited = { ...unnamedVolumes(owners.get(share.name) ?? {}) };
+  for (const sharing of sharingOf(member.TaskTemplate?.ContainerSpec)) {
+    if (sharing.key !== "volumes_from" || sharing.kind !== "service") continue;
+    const inherited = { ...unnamedVolumes(owners.get(sharing.name) ?? {}) };
     // The mounts in the member's compose file win over the owner's.
     for (const mount of mountsOf(declared)) delete inherited[pathOf(mount)];
-    spec = share.access === "ro"
+    spec = sharing.access === "ro"
       ? withoutPaths(spec, Object.keys(inherited))
       : withVolumes(spec, inherited);
   }

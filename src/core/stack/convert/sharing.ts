@@ -8,13 +8,13 @@ import { cleanPath } from "../../../model/data/task_data.ts";
 import type { ServiceSpec } from "../../../model/services/service_spec.ts";
 import {
   JOINED_BY_LABEL,
-  parseShare,
-  type Share,
-  sharesOf,
-  shareText,
+  parseSharing,
   SHARING_KEYS,
   SHARING_LABELS,
+  type SharingEntry,
   type SharingKey,
+  sharingOf,
+  sharingText,
 } from "../../../model/services/sharing.ts";
 import type { ServiceEntry, StackFile, VolumeUse } from "../stack_file.ts";
 import { stackService } from "../../../model/stacks/compose_labels.ts";
@@ -22,30 +22,32 @@ import { stackService } from "../../../model/stacks/compose_labels.ts";
 type Services = StackFile["services"];
 
 /** The shares that a service asks for. */
-export function sharesIn(entry: ServiceEntry, services: Services): Share[] {
+export function sharingIn(entry: ServiceEntry, services: Services): SharingEntry[] {
   return SHARING_KEYS.flatMap((key) => {
     const values = [entry[key] || []].flat();
-    return values.flatMap((text) => readShare(key, text, services) ?? []);
+    return values.flatMap((text) => readSharing(key, text, services) ?? []);
   });
 }
 
 /** Undefined for a `network_mode` that only names a network, such as `host`. */
-function readShare(key: SharingKey, text: string, services: Services): Share | undefined {
+function readSharing(key: SharingKey, text: string, services: Services): SharingEntry | undefined {
   // `volumes_from: [db]` means `service:db`. In `service:ro`, the word is the name of a service.
   const lacksPrefix = key === "volumes_from" && !/^(service|container):(?!r[ow]$)/.test(text);
-  const share = parseShare(key, lacksPrefix ? `service:${text}` : text);
-  if (share.kind === "mode" && key === "network_mode" && !text.includes(":")) return undefined;
-  if (share.kind !== "container") return share;
+  const sharing = parseSharing(key, lacksPrefix ? `service:${text}` : text);
+  if (sharing.kind === "mode" && key === "network_mode" && !text.includes(":")) return undefined;
+  if (sharing.kind !== "container") return sharing;
   // The `container_name` of a service in the file stands for that service.
-  const owner = Object.keys(services).find((name) => services[name]!.container_name === share.name);
-  return owner === undefined ? share : { ...share, kind: "service", name: owner };
+  const owner = Object.keys(services).find((name) =>
+    services[name]!.container_name === sharing.name
+  );
+  return owner === undefined ? sharing : { ...sharing, kind: "service", name: owner };
 }
 
 /** The services that must start before this one: its dependencies and its owners. */
 export function predecessorsOf(name: string, services: Services): string[] {
   const entry = services[name] ?? {};
-  const owners = sharesIn(entry, services).filter(({ kind }) => kind === "service");
-  return [...Object.keys(entry.depends_on ?? {}), ...owners.map((share) => share.name)];
+  const owners = sharingIn(entry, services).filter(({ kind }) => kind === "service");
+  return [...Object.keys(entry.depends_on ?? {}), ...owners.map((sharing) => sharing.name)];
 }
 
 /**
@@ -73,17 +75,19 @@ export function withSharing(
   { services }: StackFile,
 ): ServiceEntry {
   const joinsByOthers = joinsIn(services).get(name) ?? [];
-  const shares = sharesIn(entry, services);
+  const entries = sharingIn(entry, services);
   // The engine lets a container join only an IPC namespace that is `shareable`.
   if (!entry.ipc && joinsByOthers.some(({ key }) => key === "ipc")) {
-    shares.push({ key: "ipc", kind: "mode", name: "shareable" });
+    entries.push({ key: "ipc", kind: "mode", name: "shareable" });
   }
-  const textOf = (share: Share): string =>
-    shareText(
-      share.kind === "service" ? { ...share, name: stackService(stack, share.name) } : share,
+  const textOf = (sharing: SharingEntry): string =>
+    sharingText(
+      sharing.kind === "service"
+        ? { ...sharing, name: stackService(stack, sharing.name) }
+        : sharing,
     );
   const converted: ServiceEntry = { ...entry };
-  for (const [key, list] of Map.groupBy(shares, ({ key }) => key)) {
+  for (const [key, list] of Map.groupBy(entries, ({ key }) => key)) {
     converted.labels = { ...converted.labels, [SHARING_LABELS[key]]: list.map(textOf).join(",") };
   }
   if (joinsByOthers.length > 0) {
@@ -108,8 +112,8 @@ const JOINS = new WeakMap<Services, Joins>();
 function joinsIn(services: Services): Joins {
   if (!JOINS.has(services)) {
     const joins = Object.entries(services).flatMap(([member, entry]) =>
-      sharesIn(entry, services).filter(({ kind }) => kind === "service")
-        .map((share) => ({ ...share, member }))
+      sharingIn(entry, services).filter(({ kind }) => kind === "service")
+        .map((sharing) => ({ ...sharing, member }))
     );
     JOINS.set(services, Map.groupBy(joins, ({ name }) => name));
   }
@@ -131,7 +135,7 @@ function allVolumes(
   cache.set(entry, volumes);
   const takenPaths = ownMountPaths(entry);
   // If two owners have the same target, the later one wins.
-  for (const { key, kind, name, access } of sharesIn(entry, services).reverse()) {
+  for (const { key, kind, name, access } of sharingIn(entry, services).reverse()) {
     if (key !== "volumes_from" || kind !== "service") continue;
     for (const use of allVolumes(services[name] ?? {}, services, cache)) {
       const path = cleanPath(use.target ?? "");
@@ -167,9 +171,9 @@ export function withSharingKeys(
   const { labels: givenLabels, ...rest } = entry;
   const labels = { ...givenLabels };
   const exported: ServiceEntry = rest;
-  for (const share of sharesOf(spec.TaskTemplate?.ContainerSpec)) {
-    const { key, kind, name } = share;
-    const text = shareText(kind === "service" ? { ...share, name: shortName(name) } : share);
+  for (const sharing of sharingOf(spec.TaskTemplate?.ContainerSpec)) {
+    const { key, kind, name } = sharing;
+    const text = sharingText(kind === "service" ? { ...sharing, name: shortName(name) } : sharing);
     if (key === "volumes_from") {
       exported[key] = [...exported[key] ?? [], text.replace(/^service:/, "")];
     } else exported[key] = text;

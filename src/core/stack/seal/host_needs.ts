@@ -5,7 +5,7 @@ import { isDockerSocket } from "../../../model/containers/bind_settings.ts";
 import type { ContainerSpec, Mount } from "../../../model/containers/container_spec.ts";
 import { cleanPath } from "../../../model/data/data_names.ts";
 import type { ServiceSpec } from "../../../model/services/service_spec.ts";
-import { hostShares } from "../../../model/services/sharing.ts";
+import { hostSharing } from "../../../model/services/sharing.ts";
 import { asBind } from "./own_mounts.ts";
 
 /** Docker's default capabilities, and those that act only within a container's own namespaces. */
@@ -46,7 +46,7 @@ function needOfContainer(container: ContainerSpec): string | undefined {
   if (isPrivileged(container)) return "is privileged";
   const [device] = devicesOf(container);
   if (device) return `uses the device ${device.host}`;
-  const [share] = hostShares(container);
+  const [share] = hostSharing(container);
   if (share) return `has ${share}`;
   const capability = container.CapabilityAdd?.map((name) => name.toUpperCase().replace(/^CAP_/, ""))
     .find((name) => !HARMLESS_CAPABILITIES.has(name));

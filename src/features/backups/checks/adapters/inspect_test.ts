@@ -71,7 +71,7 @@ async function shop({ backups, data, folder, ...world }: World, remote?: Reposit
   let known: RepositoryCheck | undefined;
   const inspect = async (more: Partial<Inspection> = {}) =>
     known = await inspectRepository(backups, {
-      ...{ access, at: new Date().toISOString(), read: "share", ...(known && { known }) },
+      ...{ access, at: new Date().toISOString(), read: "subset", ...(known && { known }) },
       ...(!remote && { password: PASSWORD }),
       expected: made.slice(-1).map(({ ID, Time }) => ({ Of: "stack", Name: "shop", ID, Time })),
       ...more,
@@ -212,7 +212,7 @@ test("a restore that meets a changed byte names the newest backup without that d
     });
   }));
 
-test("the shares of a round read every pack, and a changed pack stays known until it is sound", () =>
+test("the subsets of a round read every pack, and a changed pack stays known until it is sound", () =>
   withBackups(async (world) => {
     const { made, ...it } = await shop(world);
     await it.fill(1);

@@ -1,6 +1,6 @@
 /** The part of a repository check that reads data back, and compares it with its checksums. */
 import { shortResticId } from "../../repository/model/restic_ids.ts";
-import { isInShare, nextShare } from "../core/read_rounds.ts";
+import { isInSubset, nextSubset } from "../core/read_rounds.ts";
 import type { Inspection } from "../check_calls.model.ts";
 import type { ReadRound } from "../../records/model/repository_check.ts";
 import type { RepositoryReader } from "../../repository/adapters/repository_reader.ts";
@@ -10,13 +10,13 @@ import { withStandIns } from "./stand_ins.ts";
 /** restic's usual size of a pack, for an estimate. */
 const PACK_BYTES = 16 * 2 ** 20;
 /**
- * If `restic check` cannot read a share, its packs are read with a run of restic each. A share with
+ * If `restic check` cannot read a subset, its packs are read with a run of restic each. A subset with
  * more packs than this stays unread until the repository is repaired.
  */
 const MAX_SINGLE_PACKS = 100;
 
 interface ReadOutcome extends Pick<CheckOutcome, "failure" | "isComplete"> {
-  /** The round with the share that was read. Undefined if no share was read to its end. */
+  /** The round with the subset that was read. Undefined if no subset was read to its end. */
   readonly round: ReadRound | undefined;
 }
 
@@ -26,28 +26,28 @@ export async function checkAndReadData(
   request: Inspection,
 ): Promise<ReadOutcome> {
   const round = await roundToRead(reader, request);
-  const { failure, isComplete } = await checkFiles(reader, round ? shareFlags(round) : []);
+  const { failure, isComplete } = await checkFiles(reader, round ? subsetFlags(round) : []);
   if (!round) return { failure, isComplete, round: undefined };
   const isRead = isComplete || await readPastDamage(reader, round);
   return { failure, isComplete, round: isRead ? round : undefined };
 }
 
-/** The round, with `Done` set to the share that this check reads. Undefined if it reads none. */
+/** The round, with `Done` set to the subset that this check reads. Undefined if it reads none. */
 async function roundToRead(
   reader: RepositoryReader,
   { read, at, known, dailyBytes }: Inspection,
 ): Promise<ReadRound | undefined> {
   if (read === "nothing") return undefined;
-  // A complete read is a round with a single share.
+  // A complete read is a round with a single subset.
   if (read === "all") return { StartedAt: at, Shares: 1, Done: 1, LastAt: at, Bytes: 0 };
   // This notes the packs that are cut short. An error in reading one of them would otherwise look
   // like a failure of the network.
   await checkPackList(reader);
-  // New damage is reported at once. The leader then asks for the share again.
+  // New damage is reported at once. The leader then asks for the subset again.
   const hasNewDamage = reader.bad.size > 0 && !known?.Damage;
   if (hasNewDamage) return undefined;
   const bytes = await repositoryBytes(reader, known?.Round?.Bytes ?? 0);
-  return nextShare(known?.Round, { LastAt: at, Bytes: bytes }, dailyBytes);
+  return nextSubset(known?.Round, { LastAt: at, Bytes: bytes }, dailyBytes);
 }
 
 /**
@@ -66,46 +66,46 @@ async function repositoryBytes(reader: RepositoryReader, lastBytes: number): Pro
   return packs.length * PACK_BYTES;
 }
 
-function shareFlags(round: ReadRound): string[] {
+function subsetFlags(round: ReadRound): string[] {
   return [`--read-data-subset=${round.Done}/${round.Shares}`];
 }
 
-/** Reads a share after damage has ended `restic check` early. Returns whether it was read. */
+/** Reads a subset after damage has ended `restic check` early. Returns whether it was read. */
 async function readPastDamage(reader: RepositoryReader, round: ReadRound): Promise<boolean> {
   // Without a bad file, something else has ended the run, such as the network.
   if (reader.bad.size === 0) return false;
   const packs = await reader.list("pack");
-  const share = packs.filter((id) => isInShare(id, round) && !reader.bad.has(shortResticId(id)));
+  const subset = packs.filter((id) => isInSubset(id, round) && !reader.bad.has(shortResticId(id)));
   if (!reader.hasBadIndex()) {
     // "Stand-ins" are dummies of the bad packs in restic's cache, which let the run go past them.
     const outcome = await withStandIns(
       reader,
-      (standInReader) => checkFiles(standInReader, shareFlags(round)),
+      (standInReader) => checkFiles(standInReader, subsetFlags(round)),
     );
     if (outcome.isComplete) return true;
   }
-  // The last resort is to read the share's packs one by one.
-  if (share.length > MAX_SINGLE_PACKS) return false;
-  await reader.verify("pack", share);
+  // The last resort is to read the subset's packs one by one.
+  if (subset.length > MAX_SINGLE_PACKS) return false;
+  await reader.verify("pack", subset);
   return true;
 }
 
 /**
  * Notes in the reader the packs whose bytes an earlier check has found changed. Only reading shows
  * such a change, so the pack stays bad until it is gone or is read again.
- * @param round has the share that this check has read
+ * @param round has the subset that this check has read
  */
 export async function keepChangedPacks(
   reader: RepositoryReader,
   request: Inspection,
   round: ReadRound | undefined,
 ): Promise<void> {
-  // If a person has limited the daily reading, the check after a repair reads no share. It reads
+  // If a person has limited the daily reading, the check after a repair reads no subset. It reads
   // just the changed packs, because the person may have copied sound ones back.
   const readsEachPack = request.isAfterRepair && request.dailyBytes !== undefined;
   for (const file of request.known?.Damage?.Files ?? []) {
     if (file.Kind !== "pack" || file.Flaw !== "changed") continue;
-    const wasReadAgain = round && isInShare(file.ID, round);
+    const wasReadAgain = round && isInSubset(file.ID, round);
     if (wasReadAgain) continue;
     const isGone = reader.bad.get(shortResticId(file.ID))?.Flaw === "missing";
     if (isGone) continue;

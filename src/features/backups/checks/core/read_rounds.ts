@@ -1,5 +1,5 @@
 /**
- * Decides which share of the backup repository a check reads back, and when. Reading everything
+ * Decides which subset of the backup repository a check reads back, and when. Reading everything
  * takes too long for one day.
  */
 import { timeMs } from "@/src/model/meta.ts";
@@ -9,52 +9,52 @@ export const DAY_MS = 24 * 60 * 60_000;
 /** The default daily limit: about ten minutes for a USB disk, and an hour at 100 Mbit/s. */
 const DAILY_BYTES = 50 * 2 ** 30;
 /** A round usually takes four weeks. */
-const USUAL_SHARES = 28;
-/** A small repository is read in fewer days, in shares of about this size. */
-const MIN_SHARE_BYTES = 256 * 2 ** 20;
-/** restic assigns a pack to a share by the first byte of its name. */
-const MAX_SHARES = 256;
-/** A round begins anew if its shares have outgrown the daily limit by this factor. */
+const USUAL_SUBSETS = 28;
+/** A small repository is read in fewer days, in subsets of about this size. */
+const MIN_SUBSET_BYTES = 256 * 2 ** 20;
+/** restic assigns a pack to a subset by the first byte of its name. */
+const MAX_SUBSETS = 256;
+/** A round begins anew if its subsets have outgrown the daily limit by this factor. */
 const MAX_GROWTH = 1.5;
-/** A share may be read this much early, because nightly backups and their checks vary in time. */
+/** A subset may be read this much early, because nightly backups and their checks vary in time. */
 const EARLY_MS = 2 * 60 * 60_000;
 
 /**
- * The round as it is once its next share is read, or a new round with its first share.
+ * The round as it is once its next subset is read, or a new round with its first subset.
  * @param round the last round, which has read `Done` of its `Shares`; undefined before the first
  * @param now the time of this check (`LastAt`), and the repository's present size (`Bytes`)
  */
-export function nextShare(
+export function nextSubset(
   round: ReadRound | undefined,
   now: Pick<ReadRound, "LastAt" | "Bytes">,
   dailyBytes: number = DAILY_BYTES,
 ): ReadRound {
-  // With this many shares, each one stays within the daily limit.
-  const sharesForLimit = Math.min(MAX_SHARES, Math.ceil(now.Bytes / dailyBytes));
+  // With this many subsets, each one stays within the daily limit.
+  const subsetsForLimit = Math.min(MAX_SUBSETS, Math.ceil(now.Bytes / dailyBytes));
   if (round && round.Done < round.Shares) {
-    const hasSmallEnoughShares = sharesForLimit <= round.Shares * MAX_GROWTH;
-    if (hasSmallEnoughShares) return { ...round, ...now, Done: round.Done + 1 };
+    const hasSmallEnoughSubsets = subsetsForLimit <= round.Shares * MAX_GROWTH;
+    if (hasSmallEnoughSubsets) return { ...round, ...now, Done: round.Done + 1 };
   }
-  const usualShares = Math.min(USUAL_SHARES, Math.ceil(now.Bytes / MIN_SHARE_BYTES));
-  const shares = Math.max(1, usualShares, sharesForLimit);
-  return { ...now, StartedAt: now.LastAt, Shares: shares, Done: 1 };
+  const usualSubsets = Math.min(USUAL_SUBSETS, Math.ceil(now.Bytes / MIN_SUBSET_BYTES));
+  const subsets = Math.max(1, usualSubsets, subsetsForLimit);
+  return { ...now, StartedAt: now.LastAt, Shares: subsets, Done: 1 };
 }
 
-/** Whether the pack is in the round's latest share, by the rule of `restic check`. */
-export function isInShare(packId: string, round: ReadRound): boolean {
+/** Whether the pack is in the round's latest subset, by the rule of `restic check`. */
+export function isInSubset(packId: string, round: ReadRound): boolean {
   const firstByte = parseInt(packId.slice(0, 2), 16);
   return firstByte % round.Shares === round.Done - 1;
 }
 
 /**
- * From when on the next share may be read: 0 before the first round, and Infinity if the limit is
- * 0. Usually that is a day after the last share. A share of three times the daily limit is followed
+ * From when on the next subset may be read: 0 before the first round, and Infinity if the limit is
+ * 0. Usually that is a day after the last subset. A subset of three times the daily limit is followed
  * by a wait of three days.
  */
 export function nextReadMs(round: ReadRound | undefined, dailyBytes: number = DAILY_BYTES): number {
   if (dailyBytes === 0) return Infinity;
   if (!round) return 0;
-  const shareBytes = round.Bytes / round.Shares;
-  const days = Math.max(1, shareBytes / dailyBytes);
+  const subsetBytes = round.Bytes / round.Shares;
+  const days = Math.max(1, subsetBytes / dailyBytes);
   return timeMs(round.LastAt) + days * DAY_MS - EARLY_MS;
 }

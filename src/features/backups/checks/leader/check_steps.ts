@@ -51,16 +51,16 @@ async function checkRegularly(
 ): Promise<void> {
   const { store, clock } = check.run;
   const startMs = clock.now();
-  // `Round` is the stored progress in reading all data back, share by share.
-  const isShareDue = (): boolean => nextReadMs(currentCheck(store)?.Round, dailyBytes) <= startMs;
-  const { damage } = await inspect(check, { read: isShareDue() ? "share" : "nothing" });
-  // A restore has met changed data, which the daily shares might reach only in weeks. So all data
+  // `Round` is the stored progress in reading all data back, subset by subset.
+  const isSubsetDue = (): boolean => nextReadMs(currentCheck(store)?.Round, dailyBytes) <= startMs;
+  const { damage } = await inspect(check, { read: isSubsetDue() ? "subset" : "nothing" });
+  // A restore has met changed data, which the daily subsets might reach only in weeks. So all data
   // is read now, unless a person has set a daily limit.
   if (hasRestoreMetDamage && dailyBytes === undefined && !damage) {
     await inspect(check, { read: "all" });
   }
-  // A node that finds new damage reports it before it reads its share, so the share can remain due.
-  if (isShareDue()) await inspect(check, { read: "share" });
+  // A node that finds new damage reports it before it reads its subset, so the subset can remain due.
+  if (isSubsetDue()) await inspect(check, { read: "subset" });
 }
 
 /**

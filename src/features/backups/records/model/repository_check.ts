@@ -68,7 +68,7 @@ const ReadRound = obj({
   StartedAt: str,
   Shares: int,
   Done: int,
-  /** When the last share was read, and the repository's size at that time. */
+  /** When the last subset was read, and the repository's size at that time. */
   LastAt: str,
   Bytes: int,
 });

@@ -12,7 +12,7 @@ import {
 } from "@/src/core/stack/convert/unnamed_volumes.ts";
 import { volumeKey, type VolumesByPath } from "@/src/core/stack/convert/volume_keys.ts";
 import { getsNewContainers, type ServicePlan } from "@/src/core/stack/plan/plan.ts";
-import { sharesOf } from "@/src/model/services/sharing.ts";
+import { sharingOf } from "@/src/model/services/sharing.ts";
 import { followsCompose } from "@/src/model/stacks/compose_labels.ts";
 import { REPO_LABEL } from "@/src/model/stacks/repo_names.ts";
 import type { Service } from "@/src/model/services/service.ts";
@@ -85,7 +85,7 @@ function mayHaveLooseVolumes(service: ServicePlan, imagePaths: readonly string[]
 
 /** The volumes of `volumes_from` are another service's. */
 const borrowsVolumes = ({ TaskTemplate }: ServiceSpec): boolean =>
-  sharesOf(TaskTemplate?.ContainerSpec).some(({ key }) => key === "volumes_from");
+  sharingOf(TaskTemplate?.ContainerSpec).some(({ key }) => key === "volumes_from");
 
 const isWanted = ({ DesiredState }: Task): boolean => compareStates(DesiredState, "running") <= 0;
 

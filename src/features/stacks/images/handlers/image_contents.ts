@@ -8,7 +8,7 @@ import {
 } from "@/src/core/stack/convert/unnamed_volumes.ts";
 import { clusterImage } from "@/src/model/images/cluster_image.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
-import { sharesOf } from "@/src/model/services/sharing.ts";
+import { sharingOf } from "@/src/model/services/sharing.ts";
 import { imageOf } from "../core/spec_image.ts";
 import type { EngineImage } from "./engine_images.ts";
 import { hasComposeRules, hasPolicyNever, pullsNow } from "../core/pull_rules.ts";
@@ -99,4 +99,4 @@ function hasNoNewVolumes(service: ServicePlan): boolean {
  */
 const keepsVolumes = (spec: ServiceSpec): boolean =>
   runsForever(spec) &&
-  !sharesOf(spec.TaskTemplate?.ContainerSpec).some(({ key }) => key === "volumes_from");
+  !sharingOf(spec.TaskTemplate?.ContainerSpec).some(({ key }) => key === "volumes_from");

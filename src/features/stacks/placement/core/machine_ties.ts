@@ -18,7 +18,7 @@ import { type Node, nodeName } from "@/src/model/nodes/node.ts";
 import { ownLabel } from "@/src/model/labels/own_labels.ts";
 import type { Service } from "@/src/model/services/service.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
-import { hostShares, ownerNames } from "@/src/model/services/sharing.ts";
+import { hostSharing, ownerNames } from "@/src/model/services/sharing.ts";
 import { cleanPath, isDataName, writtenSources } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
 import { VOLUMES_LABEL } from "@/src/model/data/volume.ts";
@@ -135,7 +135,7 @@ function machineUse(view: View, spec: ServiceSpec): string | undefined {
   if (gateway) return gateway;
   if (isOnHostNetwork(view, spec)) return "network_mode: host";
   if (settingsOf(container).uts) return "uts: host";
-  return hostShares(container)[0] ?? hostPaths(spec).find((path) => !SAME_EVERYWHERE.test(path));
+  return hostSharing(container)[0] ?? hostPaths(spec).find((path) => !SAME_EVERYWHERE.test(path));
 }
 
 /** The host's paths and devices that a service mounts. The rules on data cover its data folders. */

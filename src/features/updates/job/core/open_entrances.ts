@@ -9,7 +9,7 @@ import { isExternal, isLan } from "@/src/model/networks/node_networks.ts";
 import { type Node, nodeName } from "@/src/model/nodes/node.ts";
 import { servicesOnNetwork, tasksOnNetwork } from "@/src/model/relations.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
-import { sharesOf } from "@/src/model/services/sharing.ts";
+import { sharingOf } from "@/src/model/services/sharing.ts";
 import type { View } from "@/src/model/view.ts";
 import { nodesAround } from "./closed_networks.ts";
 import { servicesOf, withNetworkIds } from "./records.ts";
@@ -33,7 +33,7 @@ function hostPorts(spec: ServiceSpec): string[] {
 
 /** From `network_mode: container:NAME`. */
 function borrowedNetworks(spec: ServiceSpec): string[] {
-  return sharesOf(spec.TaskTemplate?.ContainerSpec)
+  return sharingOf(spec.TaskTemplate?.ContainerSpec)
     .filter(({ key, kind }) => key === "network_mode" && kind === "container")
     .map(({ name }) => `${spec.Name}, which has the network of the container ${name}`);
 }
