@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { judgeService } from "@/src/core/serving/judge.ts";
 import { listProblems } from "@/src/core/problems/list.ts";
+import { servedOf } from "@/src/features/domains/core/served.ts";
 import { findCauses } from "@/src/features/notifications/core/causes.ts";
 import { step } from "@/src/features/stacks/operations/core/step.ts";
 import type { NewOperation } from "@/src/features/stacks/operations/operation.model.ts";
@@ -197,4 +198,14 @@ Deno.test("a server that exits with 0 fails its deployment, and has only started
     await world.pass(10);
     assert.match(world.record(first).Reason ?? "", /shop_web: it has ended with exit code 0/);
   }
+});
+
+Deno.test("the wait of fleet up for a port ends when the judge gives the service up", () => {
+  const failureAfter = (seconds: number) => {
+    const view = withClosedDomain(seconds, ["80"]);
+    const answers = { sockets: [[{ Address: "", Port: 80 }]], proxies: new Map() };
+    return servedOf(view, view.get("service", "web")!, answers, NOW).Shut!.Failure;
+  };
+  assert.equal(failureAfter(590), undefined);
+  assert.match(failureAfter(610)!, /^does not serve a\.lan; .* port 81 .* only on 80/);
 });

@@ -1,4 +1,5 @@
 /** Decides from the nodes' answers which addresses of a service are served. */
+import { withCause } from "@/src/base/errors.ts";
 import { judgeService } from "@/src/core/serving/judge.ts";
 import { domainName } from "@/src/model/domains/domain.ts";
 import { nodeName } from "@/src/model/nodes/node.ts";
@@ -74,9 +75,14 @@ function shutPort(
     return Why ? { Domain: domainName(domain), Why } : [];
   });
   if (!shut) return undefined;
-  const { answer, why } = judgeService(view, service, { nowMs });
+  const { answer, state, why } = judgeService(view, service, { nowMs });
   if (answer === "rests") return undefined;
-  return answer === "fails" ? { ...shut, Failure: why } : shut;
+  if (answer !== "fails") return shut;
+  // The sockets tell more than the judge: they name the ports that are open.
+  const Failure = state === "unreachable"
+    ? withCause(`does not serve ${shut.Domain}`, shut.Why)
+    : why;
+  return { ...shut, Failure };
 }
 
 function atPort({ Spec }: Service, port: number, { sockets }: Answers): Sighting {

@@ -13,7 +13,7 @@ export interface Sighting {
 export interface ShutPort {
   readonly Domain: string;
   readonly Why: string;
-  /** What the judge says of the service, once that has failed. Until then, the port may open. */
+  /** Words after the service's name, once the judge says that it fails. Until then, the port may open. */
   readonly Failure?: string;
 }
 
