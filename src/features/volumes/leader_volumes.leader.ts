@@ -4,7 +4,7 @@
  */
 import { AsideSearch } from "./set_aside/search.leader.ts";
 import { VolumeCopies } from "./standby/leader/make_copies.ts";
-import { VolumeMoves } from "./moves/leader/run_moves.ts";
+import { runMoves } from "./moves/leader/run_moves.ts";
 import { VolumeReports } from "./inventory/leader/volume_reports.ts";
 import { Failovers } from "./standby/leader/failovers.ts";
 import { VolumeWork } from "./jobs/volume_work.leader.ts";
@@ -19,7 +19,7 @@ export function leadVolumes(leader: Leader): void {
   });
   const reports = new VolumeReports(work);
   reports.start(signal);
-  new VolumeMoves(work).start(signal);
+  runMoves(work, signal);
   new VolumeCopies(work).start(signal, leader.followsOutage);
   // For lost data, this searches the nodes for older states that they have set aside.
   new AsideSearch(work).start(signal);

@@ -5,7 +5,7 @@ import { resultLines } from "@/src/base/http/result_lines.ts";
 import { silentLogger } from "@/src/base/log.ts";
 import { Moments } from "@/src/features/backups/save/adapters/shared_moment.ts";
 import { VolumeBackups } from "@/src/features/backups/leader/run_jobs.ts";
-import { VolumeMoves } from "@/src/features/volumes/moves/leader/run_moves.ts";
+import { runMoves } from "@/src/features/volumes/moves/leader/run_moves.ts";
 import { VolumeWork } from "@/src/features/volumes/jobs/volume_work.leader.ts";
 import {
   PIECE_CHARS,
@@ -192,7 +192,8 @@ export async function stackDataWorld(beforeCall: () => void = () => {}) {
     });
     recordStalls({ ...work.options, jobWatch }, leading.signal).catch(() => {});
     const jobs = new VolumeBackups(work, { seal: fakeSeal, readProject });
-    for (const part of [jobs, new VolumeMoves(work)]) part.start(leading.signal);
+    jobs.start(leading.signal);
+    runMoves(work, leading.signal);
     if (answers.has("backup-inspect")) {
       new RepositoryChecks(work, jobs).start(leading.signal);
     }

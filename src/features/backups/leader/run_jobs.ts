@@ -80,6 +80,7 @@ export class VolumeBackups {
     const { store, perform, logger } = this.#work.options;
     return {
       list: () => [...store.all("job")],
+      watch: (onChange) => store.onApply(onChange, ["job"]),
       async begin({ ID: id }) {
         if (store.get("job", id)?.Phase !== "wait") return;
         await perform("job.progress", { id, change: { Phase: "run" } });
@@ -110,8 +111,7 @@ export class VolumeBackups {
   /** Runs the queue and the schedules until `signal` says that this manager no longer leads. */
   start(signal: AbortSignal): void {
     this.#leading = signal;
-    const { store, clock } = this.#work.options;
-    const unsubscribe = store.onApply(() => this.#runner.sync(), ["job"]);
+    const { clock } = this.#work.options;
     let cancelTimer = () => {};
     const pollSchedules = () => {
       this.#startDue().catch((error: unknown) =>
@@ -120,10 +120,7 @@ export class VolumeBackups {
       // `untilBeat` aligns this timer with the process's other periodic timers.
       cancelTimer = clock.after(untilBeat(clock, POLL_EVERY_MS), pollSchedules);
     };
-    signal.addEventListener("abort", () => {
-      unsubscribe();
-      cancelTimer();
-    }, { once: true });
+    signal.addEventListener("abort", () => cancelTimer(), { once: true });
     this.#runner.start(signal);
     cancelTimer = clock.after(POLL_EVERY_MS, pollSchedules);
   }

@@ -1,79 +1,90 @@
 /**
- * The leader's work in each step of a safe update or a rollback: prepare, stop, judge and undo. A
- * step calls the nodes, and then reports its result to the store, where `core/update_methods.ts`
- * moves the job on.
+ * The job of a safe update or a rollback. A step calls the nodes, and then reports its result to
+ * the store, where `core/update_methods.ts` moves the job on.
  */
-import { sleep } from "@/src/base/clock.ts";
 import { kindOf, messageOf } from "@/src/base/errors.ts";
-import { isUntouchedOnNodes } from "@/src/features/volumes/replace/calls/final_steps.ts";
+import { beginWith, type JobKind, type Step } from "@/src/roles/manager/job_runner.ts";
+import {
+  FinalSteps,
+  isUntouchedOnNodes,
+} from "@/src/features/volumes/replace/calls/final_steps.ts";
 import { whenStackStopped } from "@/src/features/volumes/jobs/job_link.calls.ts";
 import {
   keptNote,
   undoneNote,
   unrestoredNames,
 } from "@/src/features/volumes/replace/model/old_data_words.ts";
-import { replaceOnNodes } from "@/src/features/volumes/replace/calls/replace_steps.ts";
+import { dropStaged, replaceOnNodes } from "@/src/features/volumes/replace/calls/replace_steps.ts";
 import { nextToStop } from "../core/steps.ts";
+import { sharesOfJob } from "../../job/core/checkpoint_shares.ts";
 import { hasData, hasFailedOver, servicesOf } from "../../job/core/records.ts";
 import type { Job } from "../../job/model/update.ts";
 import { prepare } from "./prepare.ts";
 import { onCheckpoints, report, type Run, sharesToRestore } from "../../job/update_run.leader.ts";
 import { verdict } from "../../trial/leader/verdict.ts";
 
-/** The pause before a step begins again. */
-const RETRY_MS = 5_000;
+/** The `signal` of the context aborts only when the job or the leadership has ended. */
+export interface UpdateContext extends Omit<Run, "final"> {
+  /** Aborts only when this manager no longer leads. */
+  readonly leading: AbortSignal;
+}
 
-const STEPS: Readonly<Record<Job["Step"], (run: Run) => Promise<void>>> = {
-  prepare: prepareStep,
-  stop: stopStep,
-  judge: judgeStep,
-  undo: undoStep,
+/** What one leader remembers between the steps. */
+interface Update extends UpdateContext, Pick<Run, "final"> {
+  /** The job as it was when its last step began. */
+  job: Job;
+}
+
+export const updateJob: JobKind<UpdateContext, Update> = {
+  // A stack has at most one.
+  maxAtOnce: Infinity,
+  retryMs: 5_000,
+  open: (context) => ({ ...context, final: new FinalSteps() }),
+  steps: beginWith(whenAt("prepare", prepareStep))
+    .followedBy(whenAt("stop", stopStep))
+    .followedBy(whenAt("judge", judgeStep))
+    .followedBy(whenAt("undo", undoStep)),
+  mayFail,
+  close: cleanUpAfterJob,
 };
 
-/** Repeats the job's step until a report moves the job on, which aborts `run.signal`. */
-export async function workUntilNextStep(run: Run): Promise<void> {
-  const { job, clock, logger, signal, stack } = run;
-  while (!signal.aborted) {
-    // The second `catch` gets the errors that `reportFailure` passes on, or meets itself.
-    await STEPS[job.Step](run)
-      .catch((error: unknown) => reportFailure(run, error))
-      .catch((error: unknown) => {
-        if (!signal.aborted) {
-          logger.log("warn", `the update of ${stack} waits: ${messageOf(error)}`);
-        }
-      });
-    await sleep(clock, RETRY_MS, signal).catch(() => {});
-  }
+/** Does the work only if the store has the job at this step. */
+function whenAt(step: Job["Step"], work: (run: Run) => Promise<void>): Step<Update, void, void> {
+  return async (update, _, signal) => {
+    const job = update.store.get("update", update.stack)?.Job;
+    if (job?.ID !== update.job.ID || job.Step !== step) return;
+    update.job = job;
+    await work({ ...update, signal });
+  };
 }
 
 /**
  * In the steps `prepare` and `stop`, the app is unchanged, so a failure ends the job. The steps
- * `judge` and `undo` are tried until they work, unless a rollback has replaced no data yet.
+ * `judge` and `undo` are tried until they work, because the present version may have failed. Only a
+ * rollback that has replaced no data can give up, and leave the present version running.
  */
-async function reportFailure(run: Run, error: unknown): Promise<void> {
-  const { job, signal, store, stack } = run;
-  signal.throwIfAborted();
-  if (job.Step === "judge") throw error;
-  const problem = messageOf(error);
-  // `given-up` and `untouched` end the job. `stuck` only shows the problem, and the tries go on.
-  if (job.Step !== "undo") {
-    await report(run, { kind: "given-up", failure: { Reason: problem } });
-  } else if (await hasRolledNothingBack(run)) {
-    await report(run, { kind: "untouched", failure: { Reason: problem } });
-  } else if (problem !== store.get("update", stack)?.Job?.Problem) {
-    await report(run, { kind: "stuck", problem });
-  }
+async function mayFail(update: Update): Promise<boolean> {
+  const { Step, IsRollback, StartedAt, Before } = update.job;
+  if (Step === "prepare" || Step === "stop") return true;
+  // The nodes know a rollback by its `StartedAt`. Without it, they cannot tell what it has done.
+  if (Step === "judge" || !IsRollback || !StartedAt || !hasData(update.job)) return false;
+  return await isUntouchedOnNodes(update, Before.Parts, StartedAt);
 }
 
-/**
- * A rollback that has replaced no data can give up, and leave the present version running. The undo
- * of an update cannot, because its present version has failed.
- */
-async function hasRolledNothingBack(run: Run): Promise<boolean> {
-  const { IsRollback, StartedAt, Before } = run.job;
-  // The nodes know a rollback by its `StartedAt`. Without it, they cannot tell what it has done.
-  if (!IsRollback || !StartedAt || !hasData(run.job)) return false;
-  return await isUntouchedOnNodes(run, Before.Parts, StartedAt);
+/** Has the nodes delete the copies that an ended job no longer needs. */
+function cleanUpAfterJob({ leading, ...update }: Update): void {
+  const { store, clock, stack, job } = update;
+  const record = store.get("update", stack);
+  if (leading.aborted || record?.Job?.ID === job.ID) return;
+  const run = { ...update, signal: leading, watch: undefined };
+  // A checkpoint is known by its time. A successful update stores its own for a later rollback.
+  const isStoredCheckpoint = record?.Checkpoint?.At === job.Before.At;
+  // After a failure that was not undone, the checkpoint may be the only good copy.
+  const mustKeepCheckpoint = isStoredCheckpoint || record?.Last?.Outcome === "failed";
+  // "Staged" data is the copy of the checkpoint that a node has put beside the live data.
+  if (job.IsRollback || job.Step === "undo") dropStaged(run, sharesOfJob(job, clock.now()));
+  // A node that misses this deletes the checkpoint at the next update, or when it expires.
+  if (!mustKeepCheckpoint) onCheckpoints(run, "drop").catch(() => {});
 }
 
 async function prepareStep(run: Run): Promise<void> {

@@ -1,76 +1,65 @@
-/**
- * The leader's loop for safe updates and rollbacks. It keeps one worker for the current step of
- * each job in the store, so a new leader continues where the last one stopped.
- */
+/** Hands the stored safe updates and rollbacks to a runner, and begins those that are due. */
 import { untilBeat } from "@/src/base/clock.ts";
 import { messageOf } from "@/src/base/errors.ts";
-import { FinalSteps } from "@/src/features/volumes/replace/calls/final_steps.ts";
-import { dropStaged } from "@/src/features/volumes/replace/calls/replace_steps.ts";
+import type { View } from "@/src/model/view.ts";
+import { JobRunner } from "@/src/roles/manager/job_runner.ts";
 import { dueStacks } from "../core/unattended.ts";
-import { sharesOfJob } from "../../job/core/checkpoint_shares.ts";
+import type { Progress } from "../../job/model/progress.ts";
 import type { Job } from "../../job/model/update.ts";
-import { type LeaderParts, limits, onCheckpoints, type Run } from "../../job/update_run.leader.ts";
-import { workUntilNextStep } from "./step_work.ts";
+import { type LeaderParts, limits } from "../../job/update_run.leader.ts";
+import { type UpdateContext, updateJob } from "./step_work.ts";
 import { hasFailedOver } from "../../job/core/records.ts";
 
 const SCHEDULE_POLL_MS = 60_000;
 
-/** The work on one step of a job. */
-interface Worker {
-  readonly job: Job;
-  readonly stop: AbortController;
-  /** Whether the job's data had failed over when the work began. */
-  readonly isFailedOver: boolean;
-  /** Replaces the data of a rollback on the nodes, and remembers how far that has got. */
-  readonly final: FinalSteps;
-}
+type UpdateJob = ReturnType<typeof storedJobs>[number];
 
 /** Starts the work and returns. It goes on until `leading` aborts, when the leadership ends. */
 export function runUpdates(parts: LeaderParts, leading: AbortSignal): void {
-  const { store } = parts;
-  const workers = new Map<string, Worker>();
-  const reconcile = () => {
-    // The next step of a job inherits `final` from the worker of the previous step.
-    const finalByJob = new Map<string, FinalSteps>();
-    // First, stop each worker whose job has ended, is at another step, or has lost its node.
-    for (const [stack, { job, stop, final, isFailedOver }] of workers) {
-      const stored = store.get("update", stack)?.Job;
-      const isSameStep = stored?.ID === job.ID && stored.Step === job.Step;
-      if (isSameStep && isFailedOver === hasFailedOver(store, job)) continue;
-      stop.abort();
-      workers.delete(stack);
-      finalByJob.set(job.ID, final);
-      if (stored?.ID !== job.ID) cleanUpAfterJob({ ...parts, limits, stack, job, signal: leading });
-    }
-    // Then start a worker for each job that has none.
-    for (const { ID: stack, Job: job } of store.all("update")) {
-      if (!job || workers.has(stack)) continue;
-      const stop = new AbortController();
-      const final = finalByJob.get(job.ID) ?? new FinalSteps();
-      workers.set(stack, { job, stop, final, isFailedOver: hasFailedOver(store, job) });
-      const watch = parts.jobWatch.of({ ID: job.ID, Kind: "update" });
-      const signal = AbortSignal.any([leading, stop.signal]);
-      void workUntilNextStep({ ...parts, limits, watch, stack, job, final, signal });
-    }
-  };
-  const unsubscribe = store.onApply(reconcile, ["update", "volume"]);
-  leading.addEventListener("abort", () => unsubscribe());
-  reconcile();
+  const { store, clock, logger, perform } = parts;
+  const storedJob = ({ stack }: UpdateJob): Job | undefined => store.get("update", stack)?.Job;
+  const report = ({ ID: id, stack: name }: UpdateJob, progress: Progress) =>
+    perform("update.progress", { name, id, progress });
+  new JobRunner<UpdateJob, UpdateContext>({
+    clock,
+    logger,
+    kinds: { update: updateJob },
+    records: {
+      list: () => storedJobs(store),
+      watch: (onChange) => store.onApply(onChange, ["update", "volume"]),
+      async noteProblem(listed, problem) {
+        const job = storedJob(listed);
+        if (job?.Step !== "undo") {
+          logger.log("warn", `the update of ${listed.stack} waits: ${problem}`);
+        } else if (job.Problem !== problem) await report(listed, { kind: "stuck", problem });
+      },
+      fail(listed, error) {
+        const job = storedJob(listed);
+        const kind = job?.IsRollback && job.Step === "undo" ? "untouched" : "given-up";
+        return report(listed, { kind, failure: { Reason: messageOf(error) } });
+      },
+    },
+    contextOf: ({ ID, stack, job }, signal) => ({
+      ...parts,
+      limits,
+      watch: parts.jobWatch.of({ ID, Kind: "update" }),
+      stack,
+      job,
+      signal,
+      leading,
+    }),
+  }).start(leading);
   pollSchedules(parts, leading);
 }
 
-/** Has the nodes delete the copies that an ended job no longer needs. */
-function cleanUpAfterJob(run: Omit<Run, "final">): void {
-  const { store, clock, stack, job } = run;
-  const record = store.get("update", stack);
-  // A checkpoint is known by its time. A successful update stores its own for a later rollback.
-  const isStoredCheckpoint = record?.Checkpoint?.At === job.Before.At;
-  // After a failure that was not undone, the checkpoint may be the only good copy.
-  const mustKeepCheckpoint = isStoredCheckpoint || record?.Last?.Outcome === "failed";
-  // "Staged" data is the copy of the checkpoint that a node has put beside the live data.
-  if (job.IsRollback || job.Step === "undo") dropStaged(run, sharesOfJob(job, clock.now()));
-  // A node that misses this deletes the checkpoint at the next update, or when it expires.
-  if (!mustKeepCheckpoint) onCheckpoints(run, "drop").catch(() => {});
+/** A report, a cancellation or a failover can change a job's step, and so its course. */
+function storedJobs(view: View) {
+  return [...view.all("update")].flatMap(({ ID: stack, Job: job }) => {
+    if (!job) return [];
+    const Course = `${job.Step} ${hasFailedOver(view, job)}`;
+    const StartedAt = job.StartedAt ?? job.Before.At;
+    return [{ ID: job.ID, Kind: "update" as const, StartedAt, Course, stack, job }];
+  });
 }
 
 /** Begins the scheduled updates that are due, once a minute. */

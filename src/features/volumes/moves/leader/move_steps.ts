@@ -1,24 +1,28 @@
 /**
- * The three steps of one move of data between nodes: prepare, copy while the tasks run, and switch
- * to the target once they have stopped.
+ * The job that moves data to another node. In the phase `copy` its tasks still run, and in `switch`
+ * they are stopped. All sources take each step together, and the target replaces nothing until it
+ * has the last changes of all of them.
  */
 import { factsOf, FleetError } from "@/src/base/errors.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import { dataTitle, isFolder } from "@/src/model/data/task_data.ts";
 import type { VolumeMove } from "@/src/model/data/volume.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import { beginWith, type JobKind } from "@/src/roles/manager/job_runner.ts";
 import { DATA_CALLS, namesInTheWay } from "../../jobs/data_calls.model.ts";
 import {
   callWithRetries,
   type JobLimits,
   type JobLink,
+  onAllNodes,
   retrying,
   whenUnused,
 } from "../../jobs/job_link.calls.ts";
 import { replaceOnNodes } from "../../replace/calls/replace_steps.ts";
 import { pullImagesOnTarget, runningTasksWith } from "./pull_images.ts";
 import { refuseOtherNames } from "../../inventory/leader/other_names.ts";
-import type { LeaderVolumesOptions, Passed, VolumeWork } from "../../jobs/volume_work.leader.ts";
+import type { Passed, VolumeWork } from "../../jobs/volume_work.leader.ts";
 import { inProjectOn, sendEdit } from "@/src/features/stacks/project_files/calls/send_edits.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { findInnerOwner, findStranger } from "../../jobs/find_stranger.calls.ts";
@@ -45,38 +49,84 @@ const MAX_PASSES = 4;
 
 const SHORT_PASS_MS = 3_000;
 
-export const RETRY_MS = 2_000;
+const RETRY_MS = 2_000;
 
 /** An interrupted copy pass resumes where it stopped. */
 const LIMITS: JobLimits = { attempts: 10, retryMs: RETRY_MS, stopMs: 60_000 };
 
 const PROGRESS_MS = 2_000;
 
-export interface RunningMove {
-  /** The leader's access to the store and the nodes. Its calls count as the move's progress. */
-  readonly work: VolumeWork;
+/** The volumes and folders that move together from one node. */
+export interface StoredMove {
+  /** As it was when this leader took it up. */
   readonly move: VolumeMove;
-  /** The volumes that move together. */
   readonly names: readonly string[];
-  /** Aborted when the move is cancelled, or this manager no longer leads. */
-  readonly signal: AbortSignal;
-  /** Aborted only when this manager no longer leads. */
-  readonly leadership: AbortSignal;
-  /**
-   * Call this before recording the end of the move in the store. Otherwise that write would look
-   * like a cancellation and abort `signal`.
-   */
-  readonly markEnded: () => void;
 }
 
-/**
- * Checks both nodes, and brings the images and the person's edits to where they are needed.
- * @param options the leader's own, whose calls do not count as the move's progress
- */
-export async function prepareMove(
-  running: RunningMove,
-  options: LeaderVolumesOptions,
-): Promise<void> {
+export interface MoveRun {
+  /** The leader's access to the store and the nodes. Its calls count as the job's progress. */
+  readonly work: VolumeWork;
+  readonly moves: readonly StoredMove[];
+  /** Aborted when the job has ended, or this manager no longer leads. */
+  readonly signal: AbortSignal;
+  /** Aborted only when this manager no longer leads. */
+  readonly leading: AbortSignal;
+  /** Runs after the success of each move is stored. */
+  onMoved(): void;
+}
+
+/** One source's share of the job. */
+interface RunningMove extends StoredMove, Omit<MoveRun, "moves">, JobLink {
+  /** The source. */
+  readonly nodeId: string;
+  readonly sent: {
+    /** While the tasks ran. */
+    bytes: number;
+    /** After their stop. Absent if an earlier leader has put all data in place. */
+    last?: Passed & { readonly names: readonly string[] };
+  };
+}
+
+type Sources = readonly RunningMove[];
+
+export const moveJob: JobKind<MoveRun, Sources> = {
+  // Moves share disks and the network. Further jobs wait without a time limit, and their tasks run.
+  maxAtOnce: 8,
+  retryMs: RETRY_MS,
+  open: ({ moves, ...run }) =>
+    moves.map((stored) => ({
+      ...run.work.options,
+      ...run,
+      ...stored,
+      limits: LIMITS,
+      nodeId: stored.move.From,
+      sent: { bytes: 0 },
+    })),
+  steps: beginWith(beforeStop(prepareMove))
+    .followedBy(beforeStop(copyWhileTasksRun))
+    // The copy can have taken hours.
+    .followedBy(beforeStop(refuseOlderFiles))
+    .followedBy(beforeStop(stopTasks))
+    .followedBy(forAllSources(sendLastChanges))
+    .followedBy(forAllSources(confirmSent))
+    .followedBy(switchToTarget),
+};
+
+/** The first failure aborts the other sources, and ends the job with all data where it was. */
+function forAllSources(step: (running: RunningMove) => Promise<void>) {
+  return (sources: Sources): Promise<unknown> =>
+    onAllNodes(sources[0]!, sources, (running, { signal }) => step({ ...running, signal }));
+}
+
+/** Skips the step for the sources whose tasks an earlier leader has stopped. */
+function beforeStop(step: (running: RunningMove) => Promise<void>) {
+  return forAllSources(async (running) => {
+    if (running.move.Phase === "copy") await step(running);
+  });
+}
+
+/** Checks both nodes, and brings the images and the person's edits to where they are needed. */
+async function prepareMove(running: RunningMove): Promise<void> {
   const { move, names, signal } = running;
   // A task that writes to the same data under another name would not be stopped for the move.
   for (const nodeId of [move.From, move.To]) {
@@ -85,26 +135,24 @@ export async function prepareMove(
   await refuseStrangerOnTarget(running);
   await refuseInnerOwners(running);
   await refuseTakenPort(running);
-  await checkHostPaths(linkOf(running), move, names);
-  await pullImagesOnTarget(linkOf(running), move, names);
+  await checkHostPaths(running, move, names);
+  await pullImagesOnTarget(running, move, names);
   // The target may have the project's folder, where a person can have edited a file that the move
   // replaces. The edit goes to the source first. If that fails, the file is in the way.
-  for (const name of inProjectOn(options.store, move.To, names)) {
-    await sendEdit(options, { name, from: move.To, to: move.From }, signal).catch(() => {});
+  for (const name of inProjectOn(running.store, move.To, names)) {
+    await sendEdit(running, { name, from: move.To, to: move.From }, signal).catch(() => {});
   }
   await refuseDataInTheWay(running);
   await refuseOlderFiles(running);
 }
 
 /** Otherwise a service would start on the target with an older state of its project's files. */
-export async function refuseOlderFiles(running: RunningMove): Promise<void> {
-  const { move: { From, To: to, Stack: stack }, names, signal } = running;
-  const link = linkOf(running);
-  const { store } = link;
+async function refuseOlderFiles(running: RunningMove): Promise<void> {
+  const { move: { From, To: to, Stack: stack }, names, store, signal } = running;
   const data = names.map((Name) => ({ Name, NodeID: From }));
   const files = leavingFiles(store, leavingServices(store, { data, stack, to }), to);
   const read = <T>(look: (view: View) => T) => Promise.resolve(look(store));
-  const [refusal] = await retrying(link, From, () => whyFilesStay(link, files, read, signal));
+  const [refusal] = await retrying(running, From, () => whyFilesStay(running, files, read, signal));
   if (refusal !== undefined) throw new FleetError("conflict", refusal);
 }
 
@@ -117,7 +165,7 @@ async function refuseDataInTheWay(running: RunningMove): Promise<void> {
   const { work, move, names } = running;
   const parts = arrivingParts(work.options.store, names, move.To);
   const call = DATA_CALLS["data-present"];
-  const inTheWay = namesInTheWay(await callWithRetries(linkOf(running), move.To, call, { parts }));
+  const inTheWay = namesInTheWay(await callWithRetries(running, move.To, call, { parts }));
   if (inTheWay.length > 0) throw inTheWayRefusal(running, inTheWay);
 }
 
@@ -174,25 +222,24 @@ async function refuseTakenPort({ work, move, names, signal }: RunningMove): Prom
 
 /**
  * Copies the data in several passes while tasks use it. Stops as soon as a pass finishes quickly,
- * after `MAX_PASSES` passes, or when no task uses the data. Returns the bytes sent.
+ * after `MAX_PASSES` passes, or when no task uses the data.
  */
-export async function copyWhileTasksRun(running: RunningMove): Promise<number> {
-  const { names } = running;
+async function copyWhileTasksRun(running: RunningMove): Promise<void> {
+  const { names, sent } = running;
   const { ID: id, From: from } = running.move;
   const { store, clock, perform } = running.work.options;
-  let sent = 0;
   let reportedMs = 0;
   const report = (bytes: number, total: number) => {
     if (clock.monotonic() - reportedMs < PROGRESS_MS) return;
     reportedMs = clock.monotonic();
-    perform("volume.progress", { id, move: { Bytes: sent + bytes, Total: total } }).catch(
+    perform("volume.progress", { id, move: { Bytes: sent.bytes + bytes, Total: total } }).catch(
       () => {},
     );
   };
   for (let pass = 1;; pass++) {
     const beganMs = clock.monotonic();
     const { bytes, strangers } = await retrying(
-      linkOf(running),
+      running,
       from,
       () => sendPass(running, names, "use", report),
     );
@@ -204,42 +251,73 @@ export async function copyWhileTasksRun(running: RunningMove): Promise<number> {
         `container ${foreignContainer}, which belongs to no service, uses ${what}: stop it first`,
       );
     }
-    sent += bytes;
+    sent.bytes += bytes;
     const isUnused = names.every((name) => runningTasksWith(store, name, from).length === 0);
     const isShort = clock.monotonic() - beganMs < SHORT_PASS_MS;
-    if (isUnused || isShort || pass >= MAX_PASSES) return sent;
+    if (isUnused || isShort || pass >= MAX_PASSES) return;
   }
 }
 
-/**
- * Sends the last changes when the tasks have stopped, and has the target put the data in place on
- * its disk. Returns the bytes sent.
- */
-export async function switchToTarget(running: RunningMove): Promise<number> {
-  const { ID: id, From: from, To: to, StartedAt: at } = running.move;
-  const link = linkOf(running);
-  const whenSourceIsUnused = <T>(act: () => Promise<T>) =>
-    retrying(link, from, () => whenUnused(link, { nodeId: from, names: running.names }, act));
+/** The stored phase makes the cluster stop the tasks. */
+async function stopTasks({ work, move }: RunningMove): Promise<void> {
+  const progress = { id: move.ID, move: { Phase: "switch" } } as const;
+  const isMoving = await work.options.perform("volume.progress", progress);
+  if (!isMoving) throw new FleetError("canceled", "the move has ended");
+}
+
+function whenSourceIsUnused<T>(running: RunningMove, act: () => Promise<T>): Promise<T> {
+  return retrying(running, running.nodeId, () => whenUnused(running, running, act));
+}
+
+async function sendLastChanges(running: RunningMove): Promise<void> {
   const names = await namesNotYetOnTarget(running);
-  if (names.length === 0) return 0;
-  const { bytes, labels } = await whenSourceIsUnused(() => sendPass(running, names, "unused"));
-  checkStillData(running.work.options.store, running.names, from);
+  if (names.length === 0) return;
+  const passed = await whenSourceIsUnused(running, () => sendPass(running, names, "unused"));
+  running.sent.last = { ...passed, names };
+}
+
+/** Repeats the checks whose answers can have changed, and has the source note what it has sent. */
+async function confirmSent(running: RunningMove): Promise<void> {
+  if (!running.sent.last) return;
+  const { store, move } = running;
+  const { names } = running.sent.last;
+  const { ID: id, From: from, StartedAt: at } = move;
+  checkStillData(store, running.names, from);
   // A reader or another app can have been deployed during the copy.
-  checkNoReaderLeft(running.work.options.store, running.names, running.move);
-  checkNoOtherApp(running.work.options.store, running.names, running.move);
+  checkNoReaderLeft(store, running.names, move);
+  checkNoOtherApp(store, running.names, move);
   await refuseInnerOwners(running);
   // A mount can have outgrown the limits while the tasks stopped.
   await refuseOlderFiles(running);
-  // The source notes what it has sent, so that it can later set exactly that data aside.
-  // `inProject` has the paths inside a compose project's folder, where text files stay.
-  const inProject = inProjectOn(running.work.options.store, from, names);
-  const staying = stayingWithProject(running.work.options.store, running.names, from);
-  const sent = { names, move: id, at, inProject, staying };
-  await whenSourceIsUnused(() => callNode(link, from, DATA_CALLS["data-sent"], sent, link));
-  const parts = arrivingParts(running.work.options.store, names, to)
+  // With this note, the source can later set exactly that data aside. `inProject` has the paths
+  // inside a compose project's folder, where text files stay.
+  const inProject = inProjectOn(store, from, names);
+  const staying = stayingWithProject(store, running.names, from);
+  const note = { names, move: id, at, inProject, staying };
+  await whenSourceIsUnused(
+    running,
+    () => callNode(running, from, DATA_CALLS["data-sent"], note, running),
+  );
+}
+
+/** Ends each move by itself, because one failure must not interrupt the other replacements. */
+async function switchToTarget(sources: Sources): Promise<void> {
+  const results = await Promise.allSettled(sources.map(async (running) => {
+    await replaceOnTarget(running);
+    await storeSuccess(running);
+  }));
+  const failure = results.find((result) => result.status === "rejected");
+  if (failure) throw failure.reason;
+}
+
+async function replaceOnTarget(running: RunningMove): Promise<void> {
+  if (!running.sent.last) return;
+  const { To: to, StartedAt: at } = running.move;
+  const { names, labels } = running.sent.last;
+  const parts = arrivingParts(running.store, names, to)
     .map((part, i) => ({ ...part, labels: labels[i] ?? {} }));
   try {
-    await replaceOnNodes(link, "replace", [{
+    await replaceOnNodes(running, "replace", [{
       nodeId: to,
       request: { at, source: "incoming", parts, sparesUnique: sparesUnique(running) },
     }]);
@@ -248,13 +326,21 @@ export async function switchToTarget(running: RunningMove): Promise<number> {
     const inTheWay = factsOf(error)?.dataInTheWay;
     throw inTheWay ? inTheWayRefusal(running, inTheWay) : error;
   }
-  return bytes;
+}
+
+async function storeSuccess({ work, move, names, sent, onMoved }: RunningMove): Promise<void> {
+  const { store, clock, perform } = work.options;
+  const stoppedMs = timeMs(store.get("volume", names[0]!)?.Move?.StoppedAt) || clock.now();
+  const PauseMs = Math.max(0, clock.now() - stoppedMs);
+  const LastBytes = sent.last?.bytes ?? 0;
+  const result = { PauseMs, Bytes: sent.bytes + LastBytes, LastBytes };
+  if (await perform("volume.moved", { id: move.ID, result })) onMoved();
 }
 
 /** The target deletes its standby copy just before it replaces the data, so that may be gone. */
-async function forgetCopiesOnTarget({ move, names, work, leadership }: RunningMove): Promise<void> {
+async function forgetCopiesOnTarget({ move, names, work, leading }: RunningMove): Promise<void> {
   // The next leader continues the move, and needs the records for that.
-  if (leadership.aborted) return;
+  if (leading.aborted) return;
   for (const name of names) await work.options.perform("volume.copied", { name, lost: move.To });
 }
 
@@ -264,12 +350,11 @@ async function forgetCopiesOnTarget({ move, names, work, leadership }: RunningMo
  */
 async function namesNotYetOnTarget(running: RunningMove): Promise<string[]> {
   const { To: to, Phase, StartedAt: at } = running.move;
-  const link = linkOf(running);
   const isResumed = Phase === "switch";
   const names: string[] = [];
   for (const name of running.names) {
     const isInPlace = isResumed &&
-      await callWithRetries(link, to, DATA_CALLS["data-adopted"], { name, at });
+      await callWithRetries(running, to, DATA_CALLS["data-adopted"], { name, at });
     if (!isInPlace) names.push(name);
   }
   return names;
@@ -289,10 +374,3 @@ async function sendPass(
   const request = { names, from, to, store: "incoming", quiet } as const;
   return await work.pass(quiet === "unused" ? { ...request, at } : request, signal, report);
 }
-
-/** What the helpers for calls to nodes need: the store, the clock, a signal and retry limits. */
-const linkOf = ({ work, signal }: RunningMove): JobLink => ({
-  ...work.options,
-  signal,
-  limits: LIMITS,
-});

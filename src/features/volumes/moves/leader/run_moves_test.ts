@@ -10,7 +10,7 @@ import { perform } from "@/src/core/control/perform.ts";
 import { MemoryStore } from "@/src/core/store/memory_store.ts";
 import { Transaction } from "@/src/core/store/transaction.ts";
 import type { Node } from "@/src/model/nodes/node.ts";
-import { VolumeMoves } from "./run_moves.ts";
+import { runMoves } from "./run_moves.ts";
 import { type LeaderVolumesOptions, VolumeWork } from "../../jobs/volume_work.leader.ts";
 import { FEATURES } from "@/src/wiring/features.ts";
 import { OWN_LEVELS } from "@/src/model/upgrade/format.ts";
@@ -72,7 +72,7 @@ function world(
   const lead = () => {
     const leading = new AbortController();
     const work = new VolumeWork({ store, clock, logger: silentLogger, ask, perform: call });
-    new VolumeMoves(work).start(leading.signal);
+    runMoves(work, leading.signal);
     return () => leading.abort();
   };
   const volume = (name = "data") => store.get("volume", name);
