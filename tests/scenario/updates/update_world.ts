@@ -17,6 +17,7 @@ import type { Task } from "@/src/model/tasks/task.ts";
 import { isTerminal } from "@/src/model/tasks/task_state.ts";
 import { FakeDisk } from "../../support/fake_disk.ts";
 import { ManualClock } from "../../support/manual_clock.ts";
+import { LeaderCalls } from "../../support/leader_calls.ts";
 import { api } from "../cluster_api.ts";
 import { JobWatch } from "@/src/roles/manager/job_watch.ts";
 import { recordStalls } from "@/src/features/jobs/record_stalls.leader.ts";
@@ -169,6 +170,7 @@ async function updateWorld() {
     data: { schema: 1, rows: 0 },
     acknowledged: 0,
     disk: new FakeDisk(),
+    leaderCalls: new LeaderCalls(),
     pushed: 1,
     /** The node's answer about a container. It may throw. Version 5 never listens. */
     portsOf: (task: Task): unknown => ({
@@ -206,14 +208,17 @@ async function updateWorld() {
         .catch(() => {});
       runUpdates({
         ...parts,
-        ask: async (_, path) => resultLines(async () => (signal.throwIfAborted(), answer(path))),
-        async perform(method, args) {
-          world.before("write");
-          signal.throwIfAborted();
-          return await backend.call(method, args);
-        },
+        ...world.leaderCalls.passing({
+          ask: async (_, path) => resultLines(async () => (signal.throwIfAborted(), answer(path))),
+          async perform(method, args) {
+            world.before("write");
+            signal.throwIfAborted();
+            return await backend.call(method, args);
+          },
+        }),
       }, signal);
     },
+    stopLeading: () => leading.abort(),
     /** Each second, tasks take a step, and a visitor writes if the app lets one in. */
     async pass(seconds: number, isOver: () => unknown = () => false): Promise<void> {
       for (let i = 0; i < seconds && !isOver(); i++) {

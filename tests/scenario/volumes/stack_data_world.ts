@@ -6,6 +6,7 @@ import { silentLogger } from "@/src/base/log.ts";
 import { Moments } from "@/src/features/backups/save/adapters/shared_moment.ts";
 import { VolumeBackups } from "@/src/features/backups/leader/run_jobs.ts";
 import { runMoves } from "@/src/features/volumes/moves/leader/run_moves.ts";
+import { runAdoptions } from "@/src/features/volumes/standby/leader/adopt_copies.ts";
 import { VolumeWork } from "@/src/features/volumes/jobs/volume_work.leader.ts";
 import {
   PIECE_CHARS,
@@ -18,6 +19,7 @@ import type { Person } from "@/src/model/access/person.ts";
 import type { BackupRequest } from "../../support/backup_request.ts";
 import { FakeDisk } from "../../support/fake_disk.ts";
 import { ManualClock } from "../../support/manual_clock.ts";
+import { LeaderCalls } from "../../support/leader_calls.ts";
 import { api } from "../cluster_api.ts";
 import { fakeSeal } from "../../support/fake_seal.ts";
 import { JobWatch } from "@/src/roles/manager/job_watch.ts";
@@ -150,14 +152,16 @@ export async function stackDataWorld(beforeCall: () => void = () => {}) {
     await clock.settle();
     return result;
   };
-  const deploy = async (File = shopFile(), word = "first", stack = "shop") => {
-    const Project = { Variables: [], Files: [{ Name: "word", Value: word }] };
-    await ask(`/fleet/stacks/${stack}/deploy`, { File, Project, Resolve: "never" });
+  const endDeployments = () =>
     write((tx) => {
       for (const job of [...tx.all("deployment")]) {
         tx.update("deployment", { ...job, Step: "done" });
       }
     });
+  const deploy = async (File = shopFile(), word = "first", stack = "shop") => {
+    const Project = { Variables: [], Files: [{ Name: "word", Value: word }] };
+    await ask(`/fleet/stacks/${stack}/deploy`, { File, Project, Resolve: "never" });
+    endDeployments();
   };
   /** Records the data of each slot on its node. */
   const place = (ID: string, slots: Readonly<Record<string, string>>) =>
@@ -173,6 +177,7 @@ export async function stackDataWorld(beforeCall: () => void = () => {}) {
   place("shop_files", { "shop_app.1": "node2" });
   place("shop_media", { "shop_app.1": "node2" });
   place("shop_db", { "shop_db.1": "node3" });
+  const leaderCalls = new LeaderCalls();
   let leading = new AbortController();
   /** Ends the leader's work, and starts that of a new leader. */
   const lead = async () => {
@@ -187,13 +192,16 @@ export async function stackDataWorld(beforeCall: () => void = () => {}) {
         jobWatch,
         nodeId: "node1",
       },
-      ask: (nodeId, path, signal) => Promise.resolve(answer(nodeId, path, signal)),
-      perform: (method, args) => backend.call(method, args),
+      ...leaderCalls.passing({
+        ask: (nodeId, path, signal) => Promise.resolve(answer(nodeId, path, signal)),
+        perform: (method, args) => backend.call(method, args),
+      }),
     });
     recordStalls({ ...work.options, jobWatch }, leading.signal).catch(() => {});
     const jobs = new VolumeBackups(work, { seal: fakeSeal, readProject });
     jobs.start(leading.signal);
     runMoves(work, leading.signal);
+    runAdoptions(work, leading.signal);
     if (answers.has("backup-inspect")) {
       new RepositoryChecks(work, jobs).start(leading.signal);
     }
@@ -205,6 +213,8 @@ export async function stackDataWorld(beforeCall: () => void = () => {}) {
     answers,
     flaws,
     backend,
+    leaderCalls,
+    endDeployments,
     state: () => store.get("backup", "shop")!,
     job: () => jobOfStack(store, "shop"),
     record: (): StackRecord => JSON.parse(backups.at(-1)!.text),

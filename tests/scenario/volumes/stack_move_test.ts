@@ -23,6 +23,25 @@ Deno.test("a stack's data switches when all of it is copied, and stays if a part
   }
 });
 
+Deno.test("a stack stays whole if the data of one node fails after the tasks have stopped", async () => {
+  for (const call of ["node3 data-sent", "node1 data-replace replace"]) {
+    using world = await stackDataWorld();
+    let calls = 0;
+    // Both sources have the target replace data, and only the second of these calls fails.
+    const failingCall = call.includes("replace") ? 2 : 1;
+    world.leaderCalls.before = (what) =>
+      what === call && ++calls >= failingCall ? Promise.reject(new Error("disk error")) : undefined;
+    await world.ask(`${SHOP}/move`, { Node: "h1" });
+    await world.clock.advance(60_000);
+    for (const [name, node] of [["shop_db", "node3"], ["shop_files", "node2"]] as const) {
+      const { Places, Move, LastMove } = world.store.get("volume", name)!;
+      assert.deepEqual([Places.map(({ NodeID }) => NodeID), Move], [[node], undefined], call);
+      assert.match(LastMove!.Problem!, /disk error/);
+    }
+    assert.equal(world.seen.includes("h1 replace"), call.includes("replace"));
+  }
+});
+
 Deno.test("a move says what stays, and is refused as a whole for any other obstacle", async () => {
   using world = await stackDataWorld();
   const logs = { image: "logs", volumes: ["logs:/logs"], deploy: { replicas: 2 } };

@@ -10,7 +10,6 @@ import type { Lapse, NodeLease } from "@/src/model/data/lease.ts";
 import type {
   AsideData,
   CopyPlan,
-  MoveResult,
   NodeData,
   VolumeCopy,
   VolumeMove,
@@ -27,7 +26,7 @@ import {
   releaseWitness,
 } from "../standby/core/lease_records.ts";
 import { moveVolume } from "../moves/core/volume_moves.ts";
-import { endMove, progressMove } from "../moves/core/move_ends.ts";
+import { endMoves, type MoveEnd, progressMove } from "../moves/core/move_ends.ts";
 import { recallData } from "../inventory/core/recall_after_restore.ts";
 import { recordNodesAsked, reportVolumes } from "../inventory/core/volume_reports.ts";
 import { forgetVolume } from "../inventory/core/volume_records.ts";
@@ -85,9 +84,12 @@ interface Methods {
     };
     result: boolean;
   };
-  /** Ends a move, and records how it has ended. The result is false if it had ended already. */
+  /**
+   * Ends a move, and records how it has ended. The result is false if it had ended already. A
+   * failure ends all moves of its stack. Their success is one write too, with the rest in `others`.
+   */
   "volume.moved": {
-    args: { id: string; result: Partial<MoveResult> };
+    args: MoveEnd & { others?: readonly MoveEnd[] };
     result: boolean;
   };
   /**
@@ -172,7 +174,7 @@ export const methods: Handlers<keyof Methods> = {
   "volume.forget": forgetVolume,
   "volume.move": moveVolume,
   "volume.progress": progressMove,
-  "volume.moved": endMove,
+  "volume.moved": endMoves,
   "volume.reset": resetVolume,
   "volume.update": planCopies,
   "volume.copied": recordCopy,

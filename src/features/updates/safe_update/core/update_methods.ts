@@ -1,6 +1,6 @@
 /**
  * The control methods of safe updates: begin an update or a rollback, change a stack's settings,
- * and report progress. The leader's worker reports what it has done on the nodes, and `advance`
+ * and report progress. Each step reports what it has done on the nodes, and `advance`
  * turns each report into the job's next step.
  */
 import { FleetError } from "@/src/base/errors.ts";

@@ -1,17 +1,21 @@
 /**
  * Records the progress and the end of a move of data to another node, as the leader reports them.
- * The moves of one stack depend on each other: one failure ends the others that still copy, and the
- * last success makes the project run on the target.
+ * The moves of one stack end together, and their success makes the project run on the target.
  */
 import { timeText } from "@/src/model/meta.ts";
 import type { View } from "@/src/model/view.ts";
-import type { Volume, VolumeMove } from "@/src/model/data/volume.ts";
+import type { MoveResult, Volume, VolumeMove } from "@/src/model/data/volume.ts";
 import type { MoveContext } from "./move_context.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
 import { storedSentence } from "../../inventory/core/volume_records.ts";
 import { maybeMoveHome } from "./project_moves.ts";
 import { forgetStuckMove, noteFailedMove } from "./stuck_moves.ts";
 import { afterFailure, afterSuccess } from "./volume_after_move.ts";
+
+export interface MoveEnd {
+  readonly id: string;
+  readonly result: Partial<MoveResult>;
+}
 
 /** Records the progress of a move. Returns false if the move has ended already. */
 export function progressMove(
@@ -26,6 +30,15 @@ export function progressMove(
   return volumes.length > 0;
 }
 
+export function endMoves(
+  context: MoveContext,
+  { others = [], ...first }: ControlArgs<"volume.moved">,
+): boolean {
+  const wasMoving = endMove(context, first);
+  for (const other of others) endMove(context, other);
+  return wasMoving;
+}
+
 /**
  * Ends a move. The data is now at the target, unless the result has a `Problem`, in which case it
  * is still at the source. Returns false if the move had already ended; the caller must then not
@@ -33,7 +46,7 @@ export function progressMove(
  */
 export function endMove(
   context: MoveContext,
-  { id, result: { Problem, ...result } }: ControlArgs<"volume.moved">,
+  { id, result: { Problem, ...result } }: MoveEnd,
 ): boolean {
   const { tx, nowMs } = context;
   const volumes = movedWith(tx, id);
@@ -61,13 +74,10 @@ export function endMove(
 const movedWith = (view: View, id: string) =>
   [...view.all("volume")].filter(({ Move }) => Move?.ID === id);
 
-/**
- * Fails the stack's moves that have not stopped their tasks yet. It ends only the first of them,
- * because `endMove` calls this function again.
- */
+/** Ends only the first of the stack's other moves, because `endMove` calls this function again. */
 function failRestOfStack(context: MoveContext, stack: string, problem: string): void {
   const next = [...context.tx.all("volume")]
-    .find(({ Move }) => Move?.Stack === stack && Move.Phase === "copy");
+    .find(({ Move }) => Move?.Stack === stack);
   if (next) endMove(context, { id: next.Move!.ID, result: { Problem: problem } });
 }
 

@@ -1,6 +1,6 @@
 /** Lists the running moves for the cluster's list of jobs. */
 import type { RunningJob } from "@/src/core/control/jobs.ts";
-import type { Volume } from "@/src/model/data/volume.ts";
+import type { VolumeMove } from "@/src/model/data/volume.ts";
 import { endMove } from "./move_ends.ts";
 import { jobOfMove, moveProgress } from "../move_progress.model.ts";
 import type { View } from "@/src/model/view.ts";
@@ -10,22 +10,17 @@ export function* moveJobs(view: View): Iterable<RunningJob> {
   const moving = [...view.all("volume")].filter(({ Move }) => Move)
     .sort((a, b) => a.ID < b.ID ? -1 : 1);
   for (const [ID, volumes] of Map.groupBy(moving, ({ Move }) => jobOfMove(Move!))) {
-    yield { ID, Names: volumes.map((volume) => volume.ID), ...listedMove(volumes) };
+    yield { ID, Names: volumes.map((volume) => volume.ID), ...listedMove(volumes[0]!.Move!) };
   }
 }
 
-function listedMove(volumes: readonly Volume[]): Omit<RunningJob, "ID"> {
-  const moves = volumes.map(({ Move }) => Move!);
-  const { Stack } = moves[0]!;
+function listedMove(move: VolumeMove): Omit<RunningJob, "ID"> {
+  const { Stack } = move;
   return {
     Kind: "move",
     ...(Stack && { Stack }),
-    ...moveProgress(moves[0]!),
+    ...moveProgress(move),
     Cancel: { Effect: "the data stays where it is" },
-    end(context) {
-      for (const id of new Set(moves.map(({ ID }) => ID))) {
-        endMove(context, { id, result: { Problem: CANCELLED } });
-      }
-    },
+    end: (context) => void endMove(context, { id: move.ID, result: { Problem: CANCELLED } }),
   };
 }

@@ -1,6 +1,6 @@
 /**
  * Starts the moves of a stack's volumes and folders, and merges them into one move for each source
- * node. Merged, they arrive on the target together or not at all.
+ * node. The moves of all nodes are one job.
  */
 import { FleetError, messageOf } from "@/src/base/errors.ts";
 import type { MoveContext } from "./move_context.ts";

@@ -1,7 +1,6 @@
 /**
  * The job that moves data to another node. In the phase `copy` its tasks still run, and in `switch`
- * they are stopped. All sources take each step together, and the target replaces nothing until it
- * has the last changes of all of them.
+ * they are stopped. All sources take each step together, so all data moves or none.
  */
 import { factsOf, FleetError } from "@/src/base/errors.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
@@ -38,6 +37,7 @@ import {
 import { leavingServices } from "../core/leaving_services.ts";
 import { checkHostPaths } from "./host_paths.ts";
 import { checkNoReaderLeft } from "../core/left_readers.ts";
+import type { MoveEnd } from "../core/move_ends.ts";
 import { checkStillData } from "../core/move_checks.ts";
 import { checkNoOtherApp, stayingWithProject } from "../../inventory/core/inner_folders.ts";
 
@@ -71,7 +71,7 @@ export interface MoveRun {
   readonly signal: AbortSignal;
   /** Aborted only when this manager no longer leads. */
   readonly leading: AbortSignal;
-  /** Runs after the success of each move is stored. */
+  /** Runs after the success is stored. */
   onMoved(): void;
 }
 
@@ -109,7 +109,8 @@ export const moveJob: JobKind<MoveRun, Sources> = {
     .followedBy(beforeStop(stopTasks))
     .followedBy(forAllSources(sendLastChanges))
     .followedBy(forAllSources(confirmSent))
-    .followedBy(switchToTarget),
+    .followedBy(replaceOnTarget)
+    .followedBy(storeSuccess),
 };
 
 /** The first failure aborts the other sources, and ends the job with all data where it was. */
@@ -300,17 +301,16 @@ async function confirmSent(running: RunningMove): Promise<void> {
   );
 }
 
-/** Ends each move by itself, because one failure must not interrupt the other replacements. */
-async function switchToTarget(sources: Sources): Promise<void> {
-  const results = await Promise.allSettled(sources.map(async (running) => {
-    await replaceOnTarget(running);
-    await storeSuccess(running);
-  }));
+/** Waits for all replacements, because one failure must not interrupt the others. */
+async function replaceOnTarget(sources: Sources): Promise<void> {
+  const results = await Promise.allSettled(sources.map(putInPlace));
   const failure = results.find((result) => result.status === "rejected");
-  if (failure) throw failure.reason;
+  if (!failure) return;
+  for (const running of sources) await forgetCopiesOnTarget(running);
+  throw failure.reason;
 }
 
-async function replaceOnTarget(running: RunningMove): Promise<void> {
+async function putInPlace(running: RunningMove): Promise<void> {
   if (!running.sent.last) return;
   const { To: to, StartedAt: at } = running.move;
   const { names, labels } = running.sent.last;
@@ -322,19 +322,22 @@ async function replaceOnTarget(running: RunningMove): Promise<void> {
       request: { at, source: "incoming", parts, sparesUnique: sparesUnique(running) },
     }]);
   } catch (error) {
-    await forgetCopiesOnTarget(running);
     const inTheWay = factsOf(error)?.dataInTheWay;
     throw inTheWay ? inTheWayRefusal(running, inTheWay) : error;
   }
 }
 
-async function storeSuccess({ work, move, names, sent, onMoved }: RunningMove): Promise<void> {
-  const { store, clock, perform } = work.options;
+async function storeSuccess(sources: Sources): Promise<void> {
+  const { work, onMoved } = sources[0]!;
+  const [first, ...others] = sources.map(successOf);
+  if (await work.options.perform("volume.moved", { ...first!, others })) onMoved();
+}
+
+function successOf({ store, clock, move, names, sent }: RunningMove): MoveEnd {
   const stoppedMs = timeMs(store.get("volume", names[0]!)?.Move?.StoppedAt) || clock.now();
   const PauseMs = Math.max(0, clock.now() - stoppedMs);
   const LastBytes = sent.last?.bytes ?? 0;
-  const result = { PauseMs, Bytes: sent.bytes + LastBytes, LastBytes };
-  if (await perform("volume.moved", { id: move.ID, result })) onMoved();
+  return { id: move.ID, result: { PauseMs, Bytes: sent.bytes + LastBytes, LastBytes } };
 }
 
 /** The target deletes its standby copy just before it replaces the data, so that may be gone. */

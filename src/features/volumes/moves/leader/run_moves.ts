@@ -34,10 +34,8 @@ export function runMoves(work: VolumeWork, leading: AbortSignal): void {
       list: () => storedJobs(store),
       watch: (onChange) =>
         store.onApply((changes) => changes.some(matters) && onChange(), ["volume", "node"]),
-      async fail({ moves }, error) {
-        const result = { Problem: messageOf(error) };
-        for (const { move } of moves) await perform("volume.moved", { id: move.ID, result });
-      },
+      fail: ({ moves }, error) =>
+        perform("volume.moved", { id: moves[0]!.move.ID, result: { Problem: messageOf(error) } }),
     },
     contextOf: ({ moves }, signal) => ({
       work: work.of({ ID: jobOfMove(moves[0]!.move), Kind: "move" }),

@@ -1,27 +1,23 @@
 /**
- * The leader's loop for failovers. Every few seconds it updates the leases, starts the failovers
- * that are due, and tells nodes to adopt the chosen copies.
+ * The leader's loop for failovers. Every few seconds it updates the leases, and decides the
+ * failovers that are due.
  */
-import { kindOf, messageOf, withCause } from "@/src/base/errors.ts";
 import { untilBeat } from "@/src/base/clock.ts";
+import { messageOf } from "@/src/base/errors.ts";
 import type { Random } from "@/src/base/random.ts";
 import { dueFailovers, endedLosses, type Failover } from "@/src/core/data/failover/failovers.ts";
 import type { Lapse } from "@/src/model/data/lease.ts";
 import type { Applied } from "@/src/model/view.ts";
 import type { MachineAnswers } from "@/src/roles/manager/lost_agents.ts";
-import type { JobLimits } from "../../jobs/job_link.calls.ts";
 import { checkCopies } from "./check_copies.ts";
 import { Lapses } from "./lease_lapses.ts";
 import { Leases } from "./leases.ts";
 import type { VolumeWork } from "../../jobs/volume_work.leader.ts";
-import { adoptCopies, pendingAdoptions, splitByApp } from "./adopt_copies.ts";
-import { droppedFolders, droppedText } from "@/src/core/data/location/current_data.ts";
+import { noteStuckFailover, runAdoptions } from "./adopt_copies.ts";
 
 const POLL_MS = 5_000;
 /** A node that is removed while it runs gets this long to stop its tasks. */
 const REMOVED_MS = 5_000;
-/** A call gets one attempt, because the next poll tries again. */
-const LIMITS: JobLimits = { attempts: 1, retryMs: 0, stopMs: 0 };
 
 export interface FailoverOptions {
   readonly random: Random;
@@ -57,16 +53,13 @@ export class Failovers {
 
   start(signal: AbortSignal): void {
     const { store, clock } = this.#work.options;
-    const unsubscribe = store.onApply(
-      (changes) => this.#onChanges(changes, signal),
-      ["volume", "node"],
-    );
+    runAdoptions(this.#work, signal);
+    const unsubscribe = store.onApply((changes) => this.#onNodeChanges(changes, signal), ["node"]);
     this.#options.onHeartbeat((nodeId) => this.#lapses.noteSign(nodeId), signal);
     let cancel = () => {};
     const poll = () => {
       this.#runUnlessBusy("leases", () => this.#leases.round(signal));
       this.#look(signal);
-      this.#startAdoptions(signal);
       cancel = clock.after(untilBeat(clock, POLL_MS), poll);
     };
     signal.addEventListener("abort", () => {
@@ -91,16 +84,9 @@ export class Failovers {
     this.#cancelLook = this.#work.options.clock.after(Math.ceil(ms), () => this.#look(signal));
   }
 
-  /**
-   * Continues a failover as soon as it is decided, begins one as soon as a machine is switched off, and
-   * notes the removal of nodes that still run.
-   */
-  #onChanges(changes: readonly Applied[], signal: AbortSignal): void {
+  /** Begins a failover as soon as a machine is switched off, and notes the removal of running nodes. */
+  #onNodeChanges(changes: readonly Applied[], signal: AbortSignal): void {
     const { clock } = this.#work.options;
-    const isDecided = changes.some(({ table, object }) =>
-      table === "volume" && object.Places.some(({ Adopting }) => Adopting)
-    );
-    if (isDecided) this.#startAdoptions(signal);
     for (const { op, table, object } of changes) {
       if (table !== "node") continue;
       if (object.Status.State === "down" && object.StaysOff) this.#lookAfter(0, signal);
@@ -147,50 +133,11 @@ export class Failovers {
     }
   }
 
-  /** Tells each node to put the chosen copies in place. The same time `at` marks one failover. */
-  #startAdoptions(signal: AbortSignal): void {
-    const { store } = this.#work.options;
-    const pending = pendingAdoptions(store);
-    for (const [key, group] of Map.groupBy(pending, ({ nodeId, at }) => `${nodeId} ${at}`)) {
-      const allNames = group.map(({ name }) => name);
-      for (const names of splitByApp(store, group[0]!.nodeId, allNames)) {
-        this.#runUnlessBusy(`${key} ${names[0]}`, () => this.#adopt(group[0]!, names, signal));
-      }
-    }
-  }
-
-  async #adopt(
-    { nodeId, at }: { nodeId: string; at: string },
-    names: readonly string[],
-    signal: AbortSignal,
-  ): Promise<void> {
-    const { store, perform } = this.#work.options;
-    // A deployment can come between the decision and this step. The next poll adopts the rest.
-    const [dropped] = droppedFolders(store, names, nodeId);
-    if (dropped !== undefined) {
-      const problem = `no failover, because ${droppedText(store, dropped)}`;
-      await perform("volume.taken-over", { names: [dropped], nodeId, problem });
-      return;
-    }
-    try {
-      await adoptCopies({ ...this.#work.options, signal, limits: LIMITS }, { nodeId, at }, names);
-    } catch (error) {
-      // After any other failure, the next poll tries again.
-      if (kindOf(error) !== "not-found") throw error;
-      const problem = withCause("the failover failed", error);
-      await perform("volume.taken-over", { names, nodeId, problem });
-      return;
-    }
-    await perform("volume.taken-over", { names, nodeId });
-  }
-
   #runUnlessBusy(key: string, act: () => Promise<unknown>): void {
     if (this.#busy.has(key)) return;
     this.#busy.add(key);
-    act().catch((error: unknown) => {
-      const { logger } = this.#work.options;
-      logger.log("warn", "a failover failed", { error: messageOf(error) });
-      logger.faults?.note("take-over-stuck", error);
-    }).finally(() => this.#busy.delete(key));
+    act()
+      .catch((error: unknown) => noteStuckFailover(this.#work, messageOf(error)))
+      .finally(() => this.#busy.delete(key));
   }
 }

@@ -1,0 +1,139 @@
+/**
+ * The contract of all jobs. At each step, a job survives a new leader and a power cut, a
+ * cancellation has its effect or is refused, and a second job does no harm. Nothing stays reserved.
+ */
+import assert from "node:assert/strict";
+import { FleetError, messageOf } from "@/src/base/errors.ts";
+import { runningJobs } from "@/src/core/control/jobs.ts";
+import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
+import type { CancelOutcome } from "@/src/features/jobs/listed_job.model.ts";
+import type { View } from "@/src/model/view.ts";
+import { SHOP } from "../volumes/stack_data_world.ts";
+import { JOB_CASES, type JobCase, type JobContract } from "./job_kinds.ts";
+
+const MAX_SECONDS = 900;
+/** The time in which tasks start again after a job. */
+const SETTLE_SECONDS = 8;
+/** How long nodes do not answer after a power cut, although a manager leads again. */
+const BOOT_SECONDS = 4;
+
+/** The steps of the open jobs. Failovers and operations are in no list of jobs. */
+function openSteps(view: View): string[] {
+  const places = [...view.all("volume")].flatMap(({ Places }) => Places);
+  const operations = [...view.all("operation")].filter(({ Result }) => Result === "running");
+  return [
+    ...runningJobs(view).map(({ Kind, Step }) => `${Kind}: ${Step}`),
+    ...places.filter(({ Adopting }) => Adopting).map(() => "failover: adopting"),
+    ...operations.map(({ Kind, Services }) => `${Kind}: ${Services.map(({ State }) => State)}`),
+  ];
+}
+
+/** A point is a call of the leader within a step, or a step that only waits for tasks. */
+const pointOf = (view: View, call = "waits"): string => `${openSteps(view).join()} / ${call}`;
+
+async function pass(job: JobCase, seconds: number, isOver = () => false): Promise<void> {
+  for (let second = 0; second < seconds && !isOver(); second++) await job.passSecond();
+}
+
+/** Returns the state once all jobs have ended, and checks that they have left nothing behind. */
+async function finalState(job: JobCase, point: string): Promise<string> {
+  const { store } = job.world;
+  await pass(job, MAX_SECONDS, () => openSteps(store).length === 0);
+  await pass(job, SETTLE_SECONDS);
+  assert.deepEqual(openSteps(store), [], point);
+  assert.deepEqual([...store.all("volume")].filter(reservationOf), [], point);
+  assert.deepEqual([...store.all("service")].filter(({ Hold }) => Hold), [], point);
+  return job.state();
+}
+
+/** Runs the job without a fault, and returns the points that it passes. */
+async function pointsOf(contract: JobContract): Promise<string[]> {
+  using job = await contract.setUp();
+  const { store, leaderCalls } = job.world;
+  const points = new Set<string>();
+  const hasEnded = () => openSteps(store).length === 0;
+  leaderCalls.before = (call) => void (hasEnded() || points.add(pointOf(store, call)));
+  await job.start();
+  await pass(job, MAX_SECONDS, () => {
+    // Jobs with calls pass each of their steps in a call.
+    if (!hasEnded() && ![...points].some((point) => !point.endsWith("waits"))) {
+      points.add(pointOf(store));
+    }
+    return hasEnded();
+  });
+  leaderCalls.before = () => undefined;
+  assert.equal(await finalState(job, "without a fault"), contract.done);
+  // The deployment that can follow a job is a job of its own.
+  const [ownKind] = [...points][0]!.split(":");
+  return [...points].filter((point) => point.startsWith(`${ownKind}:`));
+}
+
+/** Starts the job, and holds it at the point. The result lets the held call go on or fail. */
+async function holdAt(job: JobCase, point: string): Promise<PromiseWithResolvers<void>> {
+  const { store, leaderCalls } = job.world;
+  const held = Promise.withResolvers<void>();
+  held.promise.catch(() => {});
+  let isHeld = false;
+  leaderCalls.before = (call) => {
+    if (isHeld || pointOf(store, call) !== point) return undefined;
+    isHeld = true;
+    return held.promise;
+  };
+  await job.start();
+  const isThere = () => isHeld || pointOf(store) === point;
+  await pass(job, MAX_SECONDS, isThere);
+  assert.ok(isThere(), `the job does not reach ${point}`);
+  return held;
+}
+
+const noAnswer = () => new FleetError("unavailable", "no answer");
+
+for (const [name, contract] of Object.entries(JOB_CASES)) {
+  Deno.test(`the contract of ${name}`, async (test) => {
+    const points = await pointsOf(contract);
+
+    await test.step("a second job does no harm, and a new leader finishes the first", async () => {
+      for (const point of points) {
+        using job = await contract.setUp();
+        const held = await holdAt(job, point);
+        const answer = await job.startSecond().then(() => "accepted", messageOf);
+        assert.match(answer, contract.busy ?? /^accepted$/, `${point}: ${answer}`);
+        job.world.stopLeading();
+        held.reject(noAnswer());
+        await job.world.lead();
+        assert.equal(await finalState(job, point), contract.done, point);
+      }
+    });
+
+    await test.step("it ends after a power cut", async () => {
+      for (const point of points) {
+        using job = await contract.setUp();
+        const { world } = job;
+        const held = await holdAt(job, point);
+        world.stopLeading();
+        held.reject(noAnswer());
+        job.cutPower();
+        world.leaderCalls.before = (_, isWrite) => isWrite ? undefined : Promise.reject(noAnswer());
+        await world.lead();
+        await pass(job, BOOT_SECONDS);
+        world.leaderCalls.before = () => undefined;
+        const state = await finalState(job, point);
+        if (contract.afterPowerCut) assert.match(state, contract.afterPowerCut, point);
+        else assert.equal(state, contract.done, point);
+      }
+    });
+
+    await test.step("a cancellation ends it, or is refused and lets it finish", async () => {
+      for (const point of points) {
+        using job = await contract.setUp();
+        const held = await holdAt(job, point);
+        const outcomes = await job.world.ask<CancelOutcome[]>(`${SHOP}/jobs/cancel`, {});
+        assert.equal(outcomes.length, contract.cancelled ? 1 : 0, point);
+        held.resolve();
+        const state = await finalState(job, point);
+        if (outcomes[0]?.Outcome === "cancelled") assert.match(state, contract.cancelled!, point);
+        else assert.equal(state, contract.done, point);
+      }
+    });
+  });
+}

@@ -1,0 +1,239 @@
+/** Every kind of job, for `job_contract_test.ts`. A new kind needs one entry in `JOB_CASES`. */
+import { placeOfSlot } from "@/src/core/data/location/places.ts";
+import type { View } from "@/src/model/view.ts";
+import { timeText } from "@/src/model/meta.ts";
+import type { LeaderCalls } from "../../support/leader_calls.ts";
+import { withShop } from "../updates/update_world.ts";
+import { SHOP, stackDataWorld } from "../volumes/stack_data_world.ts";
+
+/** A cluster in which one job of the stack `shop` can start. */
+export interface JobCase extends Disposable {
+  readonly world: {
+    readonly store: View;
+    readonly leaderCalls: LeaderCalls;
+    ask<T>(path: string, body?: unknown): Promise<T>;
+    lead(): unknown;
+    stopLeading(): void;
+  };
+  passSecond(): Promise<void>;
+  /** Ends what the nodes had running. */
+  cutPower(): void;
+  start(): Promise<unknown>;
+  /** Asks for another job on the same stack or data. */
+  startSecond(): Promise<unknown>;
+  /** What has become of the app and its data, in words. */
+  state(): string;
+}
+
+export interface JobContract {
+  setUp(): Promise<JobCase>;
+  /** The state after the job. */
+  readonly done: string;
+  /** The states after a power cut, if the job need not be done then. */
+  readonly afterPowerCut?: RegExp;
+  /** The state after a cancellation. A job without it is in no list, and cannot be cancelled. */
+  readonly cancelled?: RegExp;
+  /** The refusal of the second job. Without it, both jobs must end. */
+  readonly busy?: RegExp;
+}
+
+type DataWorld = Awaited<ReturnType<typeof stackDataWorld>>;
+type AppWorld = Awaited<ReturnType<typeof withShop>>;
+
+interface Actions<World> {
+  before?(world: World): Promise<unknown>;
+  start(world: World): Promise<unknown>;
+  startSecond?(world: World): Promise<unknown>;
+  state(world: World): string;
+}
+
+/** For a job on data. The stack has data on two nodes and one backup, and no task runs. */
+function onData(actions: Actions<DataWorld>): JobContract["setUp"] {
+  return async () => {
+    const world = await stackDataWorld();
+    await world.ask(`${SHOP}/backup`, {});
+    await actions.before?.(world);
+    return {
+      world,
+      passSecond() {
+        // No task runs here, so the deployment that follows a restore would never end.
+        world.endDeployments();
+        return world.clock.advance(1_000);
+      },
+      cutPower: () => {},
+      start: () => actions.start(world),
+      startSecond: () => actions.startSecond?.(world) ?? world.ask(`${DB}/backup`, {}),
+      state: () => actions.state(world),
+      [Symbol.dispose]: world[Symbol.dispose],
+    };
+  };
+}
+
+/** For a job on a running app, to which a visitor writes whenever it lets one in. */
+function onApp(actions: Actions<AppWorld>): JobContract["setUp"] {
+  return async () => {
+    const world = await withShop();
+    await actions.before?.(world);
+    return {
+      world,
+      passSecond: () => world.pass(1),
+      cutPower() {
+        const running = [...world.store.all("task")]
+          .filter(({ Status }) => Status.State === "running").map(({ ID }) => ID);
+        world.crashes = ({ ID }) => running.includes(ID);
+      },
+      start: () => actions.start(world),
+      startSecond: () => actions.startSecond?.(world) ?? world.deploy(),
+      state: () => actions.state(world),
+      [Symbol.dispose]: world[Symbol.dispose],
+    };
+  };
+}
+
+const DB = "/fleet/volumes/shop_db";
+const SNAPSHOT = "11111111";
+
+const db = ({ store }: DataWorld) => store.get("volume", "shop_db")!;
+
+const resultText = (result: { readonly Problem?: string } | undefined): string =>
+  result ? result.Problem ?? "done" : "no result";
+
+/** The nodes of the database, the files and the media. */
+const homes = (world: DataWorld): string =>
+  ["shop_db", "shop_files", "shop_media"]
+    .map((name) => world.homes(name).map((home) => home.split(" ")[1]).join()).join(" ");
+
+function appText({ runs, data, acknowledged }: AppWorld): string {
+  const rows = data.rows === acknowledged ? "all rows" : "older rows";
+  return `version ${runs()} on data of ${data.schema} with ${rows}`;
+}
+
+const updateText = (world: AppWorld): string =>
+  `${world.state()?.Last?.Outcome}: ${appText(world)}`;
+
+function update(world: AppWorld, version: number): Promise<unknown> {
+  world.push(version);
+  return world.ask(`${SHOP}/update`);
+}
+
+function restart(world: AppWorld): Promise<unknown> {
+  const Services = [...world.store.all("service")].map(({ ID }) => ({ ID }));
+  return world.ask("/fleet/operations", { Kind: "restart", Services });
+}
+
+const OF_DATA = { done: "done", cancelled: /^it was cancelled$/, busy: /runs already: wait/ };
+const BEING_UPDATED = /shop is (being updated|stopped for an update).*fleet stack cancel shop/;
+const NOT_UPDATED = /^(unchanged|undone): version 1 on data of 1 with all rows$/;
+
+export const JOB_CASES: Readonly<Record<string, JobContract>> = {
+  "the backup of a stack": {
+    ...OF_DATA,
+    setUp: onData({
+      start: (world) => world.ask(`${SHOP}/backup`, {}),
+      state: (world) => resultText(world.state().LastBackup),
+    }),
+  },
+  "the backup of a volume": {
+    ...OF_DATA,
+    setUp: onData({
+      start: (world) => world.ask(`${DB}/backup`, {}),
+      state: (world) => resultText(db(world).LastBackup),
+    }),
+  },
+  "the check of a snapshot": {
+    ...OF_DATA,
+    setUp: onData({
+      before: (world) => Promise.resolve(world.answers.set("backup-check", () => 10)),
+      start: ({ backend }) =>
+        backend.call("volume.start-job", { name: "shop_db", kind: "check", snapshot: SNAPSHOT }),
+      state: (world) => resultText(db(world).LastCheck),
+    }),
+  },
+  "the restore of a stack": {
+    ...OF_DATA,
+    setUp: onData({
+      start: (world) => world.ask(`${SHOP}/restore`, {}),
+      state: (world) => resultText(world.state().LastRestore),
+    }),
+  },
+  "the restore of a volume": {
+    ...OF_DATA,
+    setUp: onData({
+      start(world) {
+        const Parts = [{ Name: "shop_db", Snapshot: SNAPSHOT, Time: "", Slots: ["shop_db.1"] }];
+        return world.ask(`${DB}/restore`, { Node: "h3", Parts });
+      },
+      state: (world) => resultText(db(world).LastRestore),
+    }),
+  },
+  "the move of a stack": {
+    setUp: onData({ start: (world) => world.ask(`${SHOP}/move`, { Node: "h1" }), state: homes }),
+    done: "node1 node1 node1",
+    cancelled: /^node3 node2 node2$/,
+    busy: /shop is being moved: wait/,
+  },
+  "the move of a volume": {
+    setUp: onData({ start: (world) => world.ask(`${DB}/move`, { To: "h1" }), state: homes }),
+    done: "node1 node2 node2",
+    cancelled: /^node3 node2 node2$/,
+    busy: /shop_db is being moved: wait/,
+  },
+  "a failover": {
+    setUp: onData({
+      async before(world) {
+        const plan = { Count: 2, EveryMs: 60_000 };
+        await world.backend.call("volume.update", { name: "shop_db", plan });
+        const copy = { NodeID: "node1", From: "node3", At: timeText(world.clock.now()), Bytes: 1 };
+        await world.backend.call("volume.copied", { name: "shop_db", copy });
+        world.change("node3", () => ({ Status: { State: "down" } }));
+      },
+      start: ({ backend }) =>
+        backend.call("volume.take-over", { name: "shop_db", nodeId: "node1" }),
+      startSecond: (world) => world.ask(`${DB}/move`, { From: "h1", To: "h2" }),
+      state: (world) => `used on ${placeOfSlot(db(world), "shop_db.1")?.NodeID}`,
+    }),
+    done: "used on node1",
+    busy: /shop_db is not on h1 now/,
+  },
+  "a safe update": {
+    setUp: onApp({ start: (world) => update(world, 2), state: updateText }),
+    done: "updated: version 2 on data of 2 with all rows",
+    // Containers that end during the trial count against the new version.
+    afterPowerCut:
+      /^(updated: version 2 on data of 2|undone: version 1 on data of 1) with all rows$/,
+    cancelled: NOT_UPDATED,
+    busy: BEING_UPDATED,
+  },
+  "the undo of an update": {
+    setUp: onApp({ start: (world) => update(world, 9), state: updateText }),
+    done: "undone: version 1 on data of 1 with all rows",
+    cancelled: NOT_UPDATED,
+    busy: BEING_UPDATED,
+  },
+  "a rollback with data": {
+    setUp: onApp({
+      before: (world) => update(world, 2).then(world.ended),
+      start: (world) => world.ask(`${SHOP}/update/undo`),
+      state: updateText,
+    }),
+    done: "rolled-back: version 1 on data of 1 with older rows",
+    cancelled: /^unchanged: version 2 on data of 2 with all rows$/,
+    busy: BEING_UPDATED,
+  },
+  "a deployment": {
+    setUp: onApp({
+      start(world) {
+        world.push(2);
+        return world.deploy();
+      },
+      state: appText,
+    }),
+    done: "version 2 on data of 2 with all rows",
+    // A cancellation undoes nothing.
+    cancelled: /^version (.) on data of \1 with all rows$/,
+  },
+  "a restart": {
+    setUp: onApp({ start: restart, startSecond: restart, state: appText }),
+    done: "version 1 on data of 1 with all rows",
+  },
+};
