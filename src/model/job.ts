@@ -50,6 +50,19 @@ export interface Job extends JobName, JobProgress {
   readonly Cancel: { readonly Effect: string } | { readonly Refusal: string };
 }
 
+/** Chooses a job to cancel. `name` is the job's stack or volume, for the audit log. */
+export interface JobById {
+  readonly name: string;
+  readonly job: string;
+}
+
+/** If the stack or volume has jobs of several `kinds`, the kind that is listed first wins. */
+export interface JobByName {
+  readonly name: string;
+  readonly of: "stack" | "volume";
+  readonly kinds: readonly Job["Kind"][];
+}
+
 /** `backup of shop`. */
 export const jobTitle = ({ Kind, Stack, Names = [] }: JobName): string =>
   `${Kind} of ${Stack ?? Names.join(", ")}`;

@@ -142,7 +142,7 @@ function subjectOf(view: View, method: string, args: unknown): Subject {
   };
   const type = typeOf(method);
   const [named] = controlFeatures(view).flatMap(({ audited }) => audited?.[type] ?? []);
-  if (named === "name") {
+  if (named === "name" || type === "job") {
     return given.name === undefined ? {} : { id: given.name, name: given.name };
   }
   if (type === "cluster" || type === "policy" || named === "cluster") {

@@ -1,6 +1,15 @@
-/** The one list of jobs, and the rule on which of them share a stack. */
+/** The one list of jobs, the rule on which of them share a stack, and the one way to cancel. */
 import { compareText } from "../../base/compare_text.ts";
-import { busyWith, type Job, jobTitle, type Silence } from "../../model/job.ts";
+import { FleetError } from "../../base/errors.ts";
+import { dataTitle } from "../../model/data/task_data.ts";
+import {
+  busyWith,
+  type Job,
+  type JobById,
+  type JobByName,
+  jobTitle,
+  type Silence,
+} from "../../model/job.ts";
 import type { View } from "../../model/view.ts";
 import type { ControlContext } from "./context.ts";
 import { controlFeatures } from "./feature.ts";
@@ -53,4 +62,34 @@ export function jobInTheWay(
 export function checkStackFree(view: View, stack: string, wanted: Job["Kind"]): void {
   const job = jobInTheWay(view, stack, wanted);
   if (job) throw busyWith(job, wanted);
+}
+
+/** @throws FleetError not-found; conflict if the job must finish */
+export function cancelJob(
+  context: ControlContext,
+  choice: JobById | JobByName,
+): { effect: string } {
+  const job = "job" in choice ? jobById(context.tx, choice) : jobByName(context.tx, choice);
+  if ("Refusal" in job.Cancel) throw new FleetError("conflict", job.Cancel.Refusal);
+  job.end(context);
+  return { effect: job.Cancel.Effect };
+}
+
+function jobById(view: View, { name, job: id }: JobById): RunningJob {
+  const job = runningJobs(view).find(({ ID }) => ID === id);
+  if (!job) throw new FleetError("not-found", `the job of ${name} has ended already`);
+  return job;
+}
+
+function jobByName(view: View, { name, of, kinds }: JobByName): RunningJob {
+  const named = runningJobs(view)
+    .filter(({ Stack, Names }) => of === "stack" ? Stack === name : Names?.includes(name));
+  const [job] = kinds.flatMap((kind) => named.filter(({ Kind }) => Kind === kind));
+  if (job) return job;
+  // The list of volumes shows a safe update as the backup or the restore of its checkpoint.
+  const update = named.find(({ Kind }) => Kind === "update" || Kind === "rollback");
+  if (update && of === "volume") throw busyWith(update);
+  const wanted = new Intl.ListFormat("en-GB", { type: "disjunction" }).format(kinds);
+  const subject = of === "stack" ? name : dataTitle(name);
+  throw new FleetError("not-found", `no ${wanted} of ${subject} is running`);
 }

@@ -1,5 +1,6 @@
 import type { ClusterSpec, Policy } from "../../model/cluster/cluster.ts";
 import type { ConfigSpec } from "../../model/files/config.ts";
+import type { JobById, JobByName } from "../../model/job.ts";
 import type { NetworkSpec } from "../../model/networks/network.ts";
 import type { NodeSpec } from "../../model/nodes/node.ts";
 import type { SecretSpec } from "../../model/files/secret.ts";
@@ -95,6 +96,8 @@ export interface KernelMethods {
    * nodes or, if `nodeId` is set, moves tasks only to that node.
    */
   "rebalance.start": { args: { serviceId?: string; nodeId?: string }; result: { id: string } };
+  /** Cancels one job of any kind. */
+  "job.cancel": { args: JobById | JobByName; result: { effect: string } };
   "network.create": { args: { spec: NetworkSpec }; result: { id: string; warning: string } };
   "network.rotate-keys": { args: Record<string, never>; result: null };
   /** Restarts the network's tasks in another subnet. Without `subnet`, the leader chooses one. */

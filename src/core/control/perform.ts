@@ -3,6 +3,7 @@ import { startContainer, stopContainer } from "./container_places.ts";
 import { updateCluster } from "./cluster.ts";
 import { createFileObject, removeFileObject, updateFileObject } from "./file_objects.ts";
 import { rotateFileObject } from "./file_versions.ts";
+import { cancelJob } from "./jobs.ts";
 import type { ControlArgs, ControlMethod, ControlResult, KernelMethods } from "./methods.ts";
 import {
   attachContainer,
@@ -43,6 +44,7 @@ const HANDLERS: Handlers<keyof KernelMethods> = {
   "cluster.wireguard-off": disableTunnel,
   "policy.update": updatePolicy,
   "rebalance.start": requestRebalance,
+  "job.cancel": cancelJob,
   "terminal.open": openTerminal,
   "access.refuse": () => null,
   "network.create": createNetwork,

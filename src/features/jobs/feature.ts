@@ -9,7 +9,6 @@ export const jobs: Feature = {
   name: "jobs",
   tables: { stall: Stall },
   methods,
-  audited: { job: "name" },
   // Routes show a stall only together with its job.
   sight: { stall: { show: (stall) => stall } },
   problems: stalledJobs,
