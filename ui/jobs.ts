@@ -16,6 +16,7 @@ const WORDS: Readonly<Record<ListedJob["Kind"], string>> = {
   move: "Moving",
   backup: "Backing up",
   restore: "Restoring",
+  clone: "Cloning",
   check: "Checking a backup",
 };
 

@@ -26,6 +26,7 @@ export interface JobName {
     | "move"
     | "backup"
     | "restore"
+    | "clone"
     | "check";
   /** Set for the job of a whole stack. */
   readonly Stack?: string;
@@ -89,6 +90,7 @@ export function busyWith(job: JobName, wanted?: JobName["Kind"]): FleetError {
 function busySentence(job: JobName): string {
   if (isUpdate(job.Kind)) return `the stack ${job.Stack} is being updated`;
   if (job.Kind === "deployment") return `${job.Stack} is being deployed`;
+  if (job.Kind === "clone") return `the clone ${job.Stack} is being made`;
   if (job.Kind === "move") return `${job.Stack ?? job.Names?.join(", ")} is being moved`;
   return `a ${jobTitle(job)} runs already`;
 }

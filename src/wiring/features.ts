@@ -2,6 +2,7 @@ import type { Feature } from "../features/feature.ts";
 import { accounts } from "@/src/features/accounts/feature.ts";
 import { backups } from "@/src/features/backups/feature.ts";
 import { checkups } from "@/src/features/checkups/feature.ts";
+import { clones } from "@/src/features/clones/feature.ts";
 import { domains } from "@/src/features/domains/feature.ts";
 import { encryption } from "@/src/features/encryption/feature.ts";
 import { floating } from "@/src/features/floating/feature.ts";
@@ -21,6 +22,7 @@ export const FEATURES: readonly Feature[] = [
   volumes,
   backups,
   stacks,
+  clones,
   repos,
   domains,
   encryption,

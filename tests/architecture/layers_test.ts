@@ -36,10 +36,10 @@ async function rules(): Promise<Rule[]> {
   return out.sort((a, b) => b.folder.length - a.folder.length);
 }
 
-/** For each feature that builds on another, the name of that other feature. */
+/** For each feature that builds on others, the names of those features. */
 const BUILDS_ON = new Map(
-  [...sourceText("src/README.md").matchAll(/^`(\w+)` builds on `(\w+)`/gm)]
-    .map(([, upper, lower]) => [upper!, lower!]),
+  [...sourceText("src/README.md").matchAll(/^`(\w+)` builds on ((?:`\w+`(?:, | and )?)+)/gm)]
+    .map(([, upper, lower]) => [upper!, lower!.split("`").filter((_, i) => i % 2 === 1)]),
 );
 
 const inside = (path: string, folder: string) => path === folder || path.startsWith(`${folder}/`);
@@ -49,8 +49,8 @@ const featureOf = (path: string) => path.split("/")[2] ?? "";
 function mayImport({ folder, imports }: Rule, file: string, target: string): boolean {
   const [from, to] = [featureOf(file), featureOf(target)];
   const joinsFeatures = inside(file, "src/features") && inside(target, "src/features");
-  if (joinsFeatures && BUILDS_ON.get(to) === from) return false;
-  const name = joinsFeatures && BUILDS_ON.get(from) === to ? to : from;
+  if (joinsFeatures && BUILDS_ON.get(to)?.includes(from)) return false;
+  const name = joinsFeatures && BUILDS_ON.get(from)?.includes(to) ? to : from;
   return [folder, ...imports].some((allowed) =>
     inside(byLayer(target), byLayer(allowed).replace("NAME", name).replace("*", to))
   );

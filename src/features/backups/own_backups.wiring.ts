@@ -51,12 +51,13 @@ export function backupSupport(): Pick<VolumeSupport, "BackupProblem"> {
 export class OwnBackups {
   /** Answers the calls about backups of the cluster's own state. */
   readonly state: OwnState;
+  /** The freezes that this node shares with other nodes. */
+  readonly moments = new Moments();
   readonly #backups: NodeBackups;
   readonly #volumes: NodeVolumes;
   readonly #guard: DataGuard;
   readonly #faults: Faults | undefined;
   readonly #projects: ProjectFolders;
-  readonly #moments = new Moments();
 
   constructor({ engine, node, options: { dataDir }, logger: { faults } }: Host, own: OwnVolumes) {
     const { volumes, guard } = own;
@@ -146,11 +147,11 @@ export class OwnBackups {
       "backup-save": async ({ parent, quiet, moment, ...subject }, { signal, say }) => {
         await this.#guard.checkSource(namesIn(subject), signal);
         // With a `moment`, all nodes of a stack freeze their containers at the same time.
-        const sharedFreeze = moment === undefined ? {} : { meet: this.#moments.join(moment, say) };
+        const sharedFreeze = moment === undefined ? {} : { meet: this.moments.join(moment, say) };
         return await backups.save({ ...backupOf(subject), ...sharedFreeze }, quiet, parent, signal);
       },
       // The leader says that all nodes have reached this step of the shared freeze.
-      "moment-pass": ({ id, step }) => this.#moments.pass(id, step),
+      "moment-pass": ({ id, step }) => this.moments.pass(id, step),
       "backup-record": ({ piece, ...subject }, { signal }) =>
         backups.records.write(backupOf(subject), piece, signal),
       "backup-after": ({ isSaved, ...subject }, { signal }) =>

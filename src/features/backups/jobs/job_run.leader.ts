@@ -12,8 +12,9 @@ import { noteFailure, type VolumeWork } from "@/src/features/volumes/jobs/volume
 import type { RecordSeal } from "../records/model/stack_backup.ts";
 import type { readProject } from "@/src/core/stack/load/pasted_project.ts";
 import type { ArgsOf } from "@/src/model/calls/node_call.ts";
-import type { DataJob, JobChange } from "../records/model/data_job.ts";
+import type { CloneKind, DataJob, JobChange } from "../records/model/data_job.ts";
 import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
+import type { JobKind } from "@/src/roles/manager/job_runner.ts";
 
 export const RETRY_MS = 5_000;
 const LIMITS: JobLimits = { attempts: 5, retryMs: RETRY_MS, stopMs: 3 * 60_000 };
@@ -71,6 +72,13 @@ export interface StepContext extends JobRun {
   storeProgress(change: JobChange, stopped?: readonly StackPart[]): Promise<unknown>;
   /** Removes old snapshots. Returns undefined on success, and otherwise why they stay. */
   tidy(nodeId: string, request: TidyRequest): Promise<string | undefined>;
+}
+
+declare module "@/src/core/control/feature.ts" {
+  interface ControlFeature {
+    /** The steps of further kinds of the table `job`. */
+    readonly dataJobKinds?: Readonly<Record<CloneKind, JobKind<StepContext>>>;
+  }
 }
 
 export function stepContext(run: JobRun, id: string, tidy: StepContext["tidy"]): StepContext {

@@ -28,6 +28,7 @@ import { namesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import { backupJob } from "../save/leader/backup_steps.ts";
 import { checkJob } from "./check_snapshot.ts";
 import { restoreJob } from "../restore/leader/restore_steps.ts";
+import { controlFeatures } from "@/src/core/control/feature.ts";
 
 const POLL_EVERY_MS = 10_000;
 /** How often {@link VolumeBackups.alone} checks whether the running backup has ended. */
@@ -67,10 +68,12 @@ export class VolumeBackups {
     this.#saveState = saveState;
     this.#work = work;
     this.#tools = tools;
+    const cloneKinds = controlFeatures(work.options.store)
+      .find(({ dataJobKinds }) => dataJobKinds)!.dataJobKinds!;
     this.#runner = new JobRunner<DataJob, StepContext>({
       clock: work.options.clock,
       logger: work.options.logger,
-      kinds: { backup: backupJob, restore: restoreJob, check: checkJob },
+      kinds: { backup: backupJob, restore: restoreJob, check: checkJob, ...cloneKinds },
       records: this.#records(),
       contextOf: (job, signal) => this.#contextOf(job, signal),
     });

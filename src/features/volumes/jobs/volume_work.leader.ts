@@ -37,7 +37,7 @@ export class VolumeWork {
    * @throws FleetError unavailable, conflict
    */
   async pass(
-    { names, from, to, store, quiet, at }: Pass,
+    { names, as = names, from, to, store, quiet, at }: Pass,
     signal: AbortSignal,
     onBytes: (bytes: number, total: number) => void = () => {},
   ): Promise<Passed> {
@@ -50,7 +50,7 @@ export class VolumeWork {
       { signal },
     );
     const total = sizes.reduce((sum, bytes) => sum + bytes, 0);
-    const parts = names.map((name) => ({ name, ...this.#heldCopy(name, from, to) }));
+    const parts = as.map((name) => ({ name, ...this.#heldCopy(name, from, to) }));
     const last = at === undefined ? {} : { at, from };
     const query = { parts, store, address: this.#addressOf(from), ...ticket, ...last };
     const { Bytes, Labels, PauseMs, Lost = [], Patch } = await callNode(
@@ -102,6 +102,8 @@ export class VolumeWork {
 
 interface Pass {
   readonly names: readonly string[];
+  /** The names under which the target keeps the data, if they are others, as for a clone. */
+  readonly as?: readonly string[];
   readonly from: string;
   readonly to: string;
   /** Where the target keeps the data: `incoming` for a move, `copies` for a standby copy. */

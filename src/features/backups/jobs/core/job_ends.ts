@@ -7,10 +7,27 @@ import { dataTitle } from "@/src/model/data/task_data.ts";
 import { timeText } from "@/src/model/meta.ts";
 import type { View } from "@/src/model/view.ts";
 import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
-import { dataAmong, type DataJob, isOfStack } from "../../records/model/data_job.ts";
+import {
+  type CloneKind,
+  dataAmong,
+  type DataJob,
+  isOfStack,
+  makesClone,
+  type StackJob,
+} from "../../records/model/data_job.ts";
 import { sentence } from "./job_records.ts";
 import { recordInVolumes } from "./volume_job_results.ts";
 import { abandonStackJob, endStackJob } from "./stack_job_ends.ts";
+import { controlFeatures } from "@/src/core/control/feature.ts";
+
+declare module "@/src/core/control/feature.ts" {
+  interface ControlFeature {
+    /** Runs when a job of this kind ends. `problem` says why it has failed, or that it was cancelled. */
+    readonly dataJobEnds?: Partial<
+      Record<CloneKind, (context: ControlContext, job: StackJob, problem?: string) => void>
+    >;
+  }
+}
 
 /** The result of a stack's job belongs to the stack. Any other result belongs to each volume. */
 export function endJob(context: ControlContext, end: ControlArgs<"job.ended">): null {
@@ -27,7 +44,11 @@ export function endJob(context: ControlContext, end: ControlArgs<"job.ended">): 
     ...(problem !== undefined && { Problem: sentence(problem) }),
     ...(reported.Note !== undefined && { Note: sentence(reported.Note) }),
   };
-  if (isOfStack(job)) endStackJob(context, job, { ...end, parts, result });
+  if (isOfStack(job) && makesClone(job)) {
+    for (const { dataJobEnds } of controlFeatures(tx)) {
+      dataJobEnds?.[job.Kind]?.(context, job, result.Problem);
+    }
+  } else if (isOfStack(job)) endStackJob(context, job, { ...end, parts, result });
   else recordInVolumes(tx, job, result, end.isUnread);
   return null;
 }

@@ -6,7 +6,8 @@ import type { Volume } from "@/src/model/data/volume.ts";
 import { timeText } from "@/src/model/meta.ts";
 import { reserve } from "@/src/features/volumes/jobs/core/reservations.ts";
 import type { DataOnNode } from "@/src/features/volumes/jobs/stack_data.model.ts";
-import type { DataJob, JobChange } from "../../records/model/data_job.ts";
+import { type DataJob, type JobChange, makesClone } from "../../records/model/data_job.ts";
+import type { JobKind } from "@/src/model/data/volume_backup.ts";
 
 /** The maximum length of a stored message from a node, in characters. */
 const MAX_SENTENCE = 1_000;
@@ -44,7 +45,10 @@ export function storeJob(tx: Transaction, job: DataJob, stopped: readonly DataOn
   } else {
     tx.create("job", job);
   }
-  const { ID, Kind, Stack, StartedAt, Phase, Parts } = job;
+  // A clone's volumes are new, and its original must never wait for it.
+  if (makesClone(job)) return;
+  const { ID, Stack, StartedAt, Phase, Parts } = job;
+  const Kind = job.Kind as JobKind;
   const reservation = {
     ID,
     Kind,

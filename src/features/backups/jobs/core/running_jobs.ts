@@ -9,7 +9,7 @@ import type { View } from "@/src/model/view.ts";
 import { jobProgress } from "../job_progress.model.ts";
 import { namesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import { endJob } from "./job_ends.ts";
-import type { DataJob } from "../../records/model/data_job.ts";
+import { type DataJob, makesClone } from "../../records/model/data_job.ts";
 
 export const backupJobs = (view: View): RunningJob[] =>
   [...view.all("job")].map((job) => listedJob(view, job));
@@ -33,6 +33,7 @@ function listedJob(view: View, job: DataJob): RunningJob {
  */
 function cancellationOf(view: View, job: DataJob): Job["Cancel"] {
   const { Stack, Parts } = job;
+  if (makesClone(job)) return { Effect: "the clone is removed, and its original stays as it is" };
   if (!job.Replacing) return { Effect: "the data stays as it is" };
   if (job.Phase === "start") {
     return { Effect: "the data is restored, and the services stay removed until you deploy them" };

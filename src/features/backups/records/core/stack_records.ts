@@ -21,3 +21,8 @@ export function putStackBackups(tx: Transaction, stack: string, fields: Fields):
 /** The functions of the feature `stacks` that stop, remove and create a restore's services. */
 export const restorerOf = (view: View) =>
   controlFeatures(view).find(({ stackRestorer }) => stackRestorer)!.stackRestorer!;
+
+/** Forgets the stack's schedule and results. */
+export function dropStackBackups(tx: Transaction, stack: string): void {
+  if (tx.get("backup", stack)) tx.remove("backup", stack);
+}

@@ -1,6 +1,6 @@
 /**
- * The table `job`: the backups, restores and checks that wait or run. A job works on a set of parts,
- * and reserves their volumes. Its record goes when it ends.
+ * The table `job`: the backups, restores, checks and clones that wait or run. A job works on a set of
+ * parts, and reserves their volumes. Its record goes when it ends.
  */
 import { bool, type Infer, int, list, map, obj, oneOf, opt, str } from "@/src/model/json.ts";
 import { metaFields } from "@/src/model/meta.ts";
@@ -18,8 +18,12 @@ export type PathMove = Infer<typeof PathMove>;
 export const JobPart = obj({ ...StackPart.entries, RealPath: opt(str) });
 export type JobPart = Infer<typeof JobPart>;
 
+/** The kinds that make a new stack from another one's data. The feature `clones` has their steps. */
+const CLONE_KINDS = ["clone"] as const;
+export type CloneKind = typeof CLONE_KINDS[number];
+
 export const jobFields = {
-  Kind: oneOf(JOB_KINDS),
+  Kind: oneOf([...JOB_KINDS, ...CLONE_KINDS]),
   /** Set if the job takes a whole stack. Its version and services then come with the parts. */
   Stack: opt(str),
   StartedAt: str,
@@ -31,10 +35,12 @@ export const jobFields = {
   Phase: oneOf(["wait", "run", "stop", "start"]),
   Parts: list(obj({
     ...JobPart.entries,
-    /** In a restore of single volumes: the folder's path in its source, if it has moved since. */
+    /** The name in its source: that of a clone's original, or of a folder that has moved since. */
     SavedAs: opt(str),
-    /** In such a restore, set instead of `Snapshot`: when the node set the wanted data aside. */
+    /** Set instead of `Snapshot`: when the node set the wanted data aside. */
     Time: opt(str),
+    /** Set instead of `Snapshot`: the node on which a clone's original has the data in its place. */
+    From: opt(str),
   })),
   Scheduled: opt(bool),
   /** The names that a stack's backup leaves out. */
@@ -93,6 +99,10 @@ declare module "@/src/model/objects.ts" {
 }
 
 export const isOfStack = (job: DataJob): job is StackJob => job.Stack !== undefined;
+
+export const makesClone = <Job extends Pick<DataJob, "Kind">>(
+  job: Job,
+): job is Job & { readonly Kind: CloneKind } => CLONE_KINDS.some((kind) => kind === job.Kind);
 
 /** A stack has at most one job of its own. The jobs of its single volumes do not count. */
 export function jobOfStack(view: View, stack: string): StackJob | undefined {

@@ -94,7 +94,10 @@ function movedMount(mount: Mount, move: Move): Mount {
 }
 
 /** The saved version as a client would have read it in the `present` version's folder. */
-function movedVersion(saved: Version, present: Version): Version {
+export function movedVersion(
+  saved: Version,
+  present: Pick<Version, "Folder" | "Project">,
+): Version {
   const then = saved.Folder!;
   const now = present.Folder!;
   const savedPwd = pwdOf(saved);
@@ -117,7 +120,7 @@ function movedVersion(saved: Version, present: Version): Version {
   return { ...saved, Folder, ...(Project && { Project }) };
 }
 
-const pwdOf = ({ Project }: Version): string | undefined =>
+const pwdOf = ({ Project }: Pick<Version, "Project">): string | undefined =>
   Project?.Variables.find(({ Name }) => Name === "PWD")?.Value;
 
 type Folder = NonNullable<Version["Folder"]>;

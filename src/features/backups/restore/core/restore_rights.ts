@@ -21,18 +21,24 @@ import type { VolumePlace } from "@/src/model/data/volume.ts";
  * replace what other people's stacks use or have used, nor a folder of the host.
  * @throws FleetError forbidden
  */
-export function checkOwnData(view: View, person: Person, stack: string, name: string): void {
+export function checkOwnData(
+  view: View,
+  person: Person,
+  stack: string,
+  name: string,
+  verb: "restore" | "copy" = "restore",
+): void {
   const places = view.get("volume", name)?.Places ?? [];
   const isUsedByOthers =
     stacksUsing(view, stack, name, places).some((user) => !coversStack(person, user)) ||
     places.some((place) => isOfOtherProject(place, stack));
   if (isUsedByOthers) {
-    throw refusal(person, `restore ${dataTitle(name)}, which others use: ask an administrator`);
+    throw refusal(person, `${verb} ${dataTitle(name)}, which others use: ask an administrator`);
   }
   const isHostFolder = isFolder(name) && !isInStackFolder(stack, name, places);
   // The cluster's policy can give deployers access to the hosts.
   if (isHostFolder && !deployersReachHosts(view, person)) {
-    throw refusal(person, `restore ${dataTitle(name)} of a host: ask an administrator`);
+    throw refusal(person, `${verb} ${dataTitle(name)} of a host: ask an administrator`);
   }
 }
 

@@ -41,7 +41,8 @@ export function forgetHistory(tx: Transaction, config: Config): void {
   }
   const stack = tx.get("stack", name);
   if (!stack) return;
-  if (stack.Data.length === 0) return tx.remove("stack", name);
+  // A clone's mark stays with its data, which a deployment under this name would get again.
+  if (stack.Data.length === 0 && !stack.Clone) return tx.remove("stack", name);
   // A new stack of this name chooses its own rules (Compose's or Swarm's), its node and its standby.
   const { Home: _, Standby: __, ...withoutHome } = stack;
   tx.update("stack", { ...withoutHome, Rules: "swarm" });

@@ -1,0 +1,31 @@
+/** The control methods of clones. */
+import type { Handlers } from "@/src/core/control/feature.ts";
+import { type ApplyCall, applyClone, type StartCall, startClone } from "./making/core/clone_job.ts";
+import {
+  type DeletedCall,
+  expireLeftover,
+  recordDeleted,
+  requestRemoval,
+} from "./removal/remove_clone.core.ts";
+
+interface Methods {
+  "clone.start": { args: StartCall; result: { id: string } };
+  /** Does nothing if the job has ended. */
+  "clone.apply": { args: ApplyCall; result: null };
+  /** Removes a clone with all its data. */
+  "clone.remove": { args: { name: string }; result: null };
+  "clone.deleted": { args: DeletedCall; result: null };
+  "clone.expire": { args: { name: string }; result: null };
+}
+
+declare module "@/src/core/control/methods.ts" {
+  interface ControlMethods extends Methods {}
+}
+
+export const methods: Handlers<keyof Methods> = {
+  "clone.start": startClone,
+  "clone.apply": applyClone,
+  "clone.remove": requestRemoval,
+  "clone.deleted": recordDeleted,
+  "clone.expire": expireLeftover,
+};
