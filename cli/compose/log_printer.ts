@@ -214,22 +214,28 @@ export class LogPrinter {
   }
 
   async #write(one: ProjectService, lines: readonly Line[]): Promise<void> {
-    const { index, keepsStreams, noLogPrefix, timestamps, untilMs = Infinity } = this.#options;
+    const { index, keepsStreams, noLogPrefix, timestamps, untilMs } = this.#options;
     for (const taskId of new Set(lines.map(({ taskId }) => taskId))) await this.#slotOf(taskId);
     const { stdout, stderr } = this.#context.env;
     const parts: Uint8Array[] = [];
     let target = stdout;
     const flush = () => parts.length > 0 && target.writeBytes(concatBytes(parts.splice(0)));
+    const prefixes = new Map<number, Uint8Array>();
+    const prefixOf = (slot: number): Uint8Array =>
+      encoder.encode(
+        noLogPrefix ? "" : printableLine(`${logName(one, slot).padEnd(this.#width)}  | `),
+      );
     for (const { time, taskId, bytes, isError } of lines) {
-      const [source, slot] = [`${one.key} ${taskId}`, this.#slots.get(taskId)!];
-      if (index && slot !== index || Date.parse(time) > untilMs) continue;
+      const [source, slot] = [taskId || one.key, this.#slots.get(taskId)!];
+      if (index && slot !== index) continue;
+      if (untilMs !== undefined && Date.parse(time) > untilMs) continue;
       const own = isError && keepsStreams ? stderr : stdout;
       if (own !== target) flush();
       target = own;
       if (this.#unfinished !== source) {
-        const name = noLogPrefix ? "" : `${logName(one, slot).padEnd(this.#width)}  | `;
-        const prefix = printableLine(timestamps ? `${name}${time} ` : name);
-        parts.push(encoder.encode(this.#unfinished ? `\n${prefix}` : prefix));
+        if (this.#unfinished) parts.push(encoder.encode("\n"));
+        parts.push(prefixes.getOrInsertComputed(slot, prefixOf));
+        if (timestamps) parts.push(encoder.encode(printableLine(`${time} `)));
       }
       parts.push(bytes);
       this.#unfinished = bytes.at(-1) === NEWLINE ? undefined : source;

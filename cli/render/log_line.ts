@@ -33,8 +33,24 @@ export function parseLogLine(line: string, hasTimestamp: boolean): LogLine {
     return word;
   };
   const timestamp = hasTimestamp ? next() : "";
+  const origin = originOf(next());
+  return { timestamp, context: origin.context, details: origin.details, text: rest };
+}
+
+type Origin = Pick<LogLine, "context" | "details">;
+
+/** All lines of a task have the same details, and parsing them costs more than the rest of a line. */
+const knownOrigins = new Map<string, Origin>();
+const MAX_KNOWN_ORIGINS = 2_000;
+
+function originOf(pairs: string): Origin {
+  if (knownOrigins.size >= MAX_KNOWN_ORIGINS) knownOrigins.clear();
+  return knownOrigins.getOrInsertComputed(pairs, parseOrigin);
+}
+
+function parseOrigin(pairs: string): Origin {
   const details = new Map(
-    next().split(",").filter((pair) => pair !== "").map((pair) => {
+    pairs.split(",").filter((pair) => pair !== "").map((pair) => {
       const [key = "", value = ""] = pair.split("=", 2).map(unescape);
       return [key, value] as const;
     }),
@@ -45,12 +61,7 @@ export function parseLogLine(line: string, hasTimestamp: boolean): LogLine {
     taskId: details.get(TASK) ?? "",
   };
   const others = [...details].filter(([key]) => ![NODE, SERVICE, TASK].includes(key));
-  return {
-    timestamp,
-    context,
-    details: others.map(([key, value]) => `${key}=${value}`).join(","),
-    text: rest,
-  };
+  return { context, details: others.map(([key, value]) => `${key}=${value}`).join(",") };
 }
 
 /** Decodes a URL-escaped key or value; returns malformed text unchanged. */

@@ -34,20 +34,23 @@ export async function* readLogBatches(
 ): AsyncGenerator<readonly LogFrame[]> {
   let rest: Uint8Array = new Uint8Array();
   for await (const chunk of chunks) {
-    rest = rest.length === 0 ? chunk : concatBytes([rest, chunk]);
+    // The payloads are views of this copy, so the source may use its chunk again.
+    rest = rest.length === 0 ? chunk.slice() : concatBytes([rest, chunk]);
     const frames: LogFrame[] = [];
-    for (;;) {
-      if (rest.length < HEADER) break;
-      const length = new DataView(rest.buffer, rest.byteOffset).getUint32(4);
-      if (length > MAX_FRAME || (rest[0] ?? 0) > 3) {
+    const view = new DataView(rest.buffer, rest.byteOffset);
+    let at = 0;
+    while (rest.length - at >= HEADER) {
+      const [number, length] = [view.getUint8(at), view.getUint32(at + 4)];
+      if (length > MAX_FRAME || number > 3) {
         throw new FleetError("internal", "the agent's answer is not a multiplexed log stream");
       }
-      if (rest.length < HEADER + length) break;
-      const payload = rest.slice(HEADER, HEADER + length);
-      const stream = rest[0] === 3 ? "error" : rest[0] === 2 ? "stderr" : "stdout";
-      frames.push({ stream, payload });
-      rest = rest.subarray(HEADER + length);
+      const end = at + HEADER + length;
+      if (end > rest.length) break;
+      const stream = number === 3 ? "error" : number === 2 ? "stderr" : "stdout";
+      frames.push({ stream, payload: rest.subarray(at + HEADER, end) });
+      at = end;
     }
+    rest = rest.subarray(at);
     if (frames.length > 0) yield frames;
   }
 }

@@ -1,3 +1,4 @@
+import { pause } from "../../base/abortable.ts";
 import { messageOf } from "../../base/errors.ts";
 import { textOf } from "../../base/http/answer.ts";
 import { isAttached } from "../../model/services/one_off.ts";
@@ -39,6 +40,12 @@ export interface LogSelection {
 export const MAX_TASKS = 1_024;
 /** Maximum number of bytes to read from the engine's error response to a log request. */
 const MAX_REFUSAL_BYTES = 64 * 1024;
+
+/**
+ * An engine writes each line on its own, and each read costs as much as dozens of lines. So in a
+ * long log, a read with few lines is followed by a pause in which more arrive.
+ */
+const [LONG_LOG_LINES, FEW_LINES] = [1_000, 64];
 
 /** The state of one request while its tasks' logs are read. */
 export interface Gathering {
@@ -98,7 +105,14 @@ export async function* linesOf(
       throw new Error(`the engine answered with status ${answer.status}`);
     }
     const messages = terminal ? readTerminalLines(answer.body) : readFrames(answer.body);
-    for await (const some of messages) yield some.map((each) => lineOf(task, each, hasDetails));
+    let count = 0;
+    for await (const some of messages) {
+      yield some.map((each) => lineOf(task, each, hasDetails));
+      count += some.length;
+      if (!query.follow && count > LONG_LOG_LINES && some.length < FEW_LINES) {
+        await pause(1, signal);
+      }
+    }
   } catch (error) {
     if (!signal.aborted) failures.set(task.ID, messageOf(error));
   }
