@@ -37,6 +37,8 @@ export function checkoutEntries({ Items, Project, Mark }: Checkout): Entries {
     ["", root],
     ...[...stored].slice(0, -1),
     [joined(Project, CHECKOUT_FILE), mark],
+    // This mark keeps the search for a compose file inside a clone's folder.
+    ...Mark.CloneOf === undefined ? [] : [[CHECKOUT_FILE, mark] as const],
     ...last,
   ]);
   for (const path of entries.keys()) checkStaysInside(path, entries);

@@ -8,7 +8,7 @@ import type {
 import { parseDuration } from "@/src/base/duration.ts";
 import { FleetError, withCause } from "@/src/base/errors.ts";
 import { isKeptConfig } from "@/src/model/stacks/stack_version.ts";
-import { ApiError, ConnectError } from "@/src/client/client.ts";
+import { ApiError, ConnectError, ignoreMissing } from "@/src/client/client.ts";
 import { confirm } from "../confirm.ts";
 import { EXIT, InterruptedError } from "../exit_codes.ts";
 import { filtersText, segment } from "@/src/client/query.ts";
@@ -33,6 +33,7 @@ import {
 import { managersStack } from "./stack_details.ts";
 import { volumesOfFile } from "../project/file_volumes.ts";
 import { AGAIN, poll } from "../poll.ts";
+import type { CloneStatus } from "@/src/features/clones/records/model/clone_api.ts";
 
 const POLL_MS = 300;
 const DEFAULT_TIMEOUT_NS = 120 * 1e9;
@@ -50,7 +51,8 @@ export const verb = defineVerb({
       .addHelpText(
         "after",
         "\nRemoves the services, networks, secrets, configs and history, and names the data\n" +
-          "that stays. Folders and backups always stay, also with --volumes.",
+          "that stays. Folders and backups stay, also with --volumes. Only a clone then goes\n" +
+          "with its copies of folders.",
       )
       .examples("fleet stack rm shop", "fleet stack rm --volumes shop"),
   async run(context, stacks, flags) {
@@ -65,6 +67,10 @@ export const verb = defineVerb({
     const timeoutMs = (flags.timeout ?? DEFAULT_TIMEOUT_NS) / 1e6;
     const removed: string[] = [];
     for (const stack of stacks) {
+      if (flags.volumes && await isClone(context, stack)) {
+        if (await removeClone(context, stack, timeoutMs)) removed.push(stack);
+        continue;
+      }
       if (flags.volumes) {
         if (!await deleteVolumes(context, stack, timeoutMs)) continue;
       } else if (!flags.detach) await maybeTakeDown(context, stack, timeoutMs);
@@ -137,6 +143,50 @@ async function deleteVolumes(
     warnOfFailure(context, error);
   }
   return false;
+}
+
+const clonePath = (stack: string): string => `/fleet/stacks/${segment(stack)}/clone`;
+
+/** The ordinary removal reports a stack that cannot be read. */
+async function isClone({ client }: VerbContext, stack: string): Promise<boolean> {
+  const status = await client.get<CloneStatus>(clonePath(stack)).catch(() => undefined);
+  return status !== undefined && status.State !== "gone";
+}
+
+/** Returns false if a node has not deleted the clone's data yet. The cluster keeps trying. */
+async function removeClone(
+  context: VerbContext,
+  stack: string,
+  timeoutMs: number,
+): Promise<boolean> {
+  const { client, print, warn } = context;
+  try {
+    await client.remove(clonePath(stack));
+    const obstacles = await followFor(context, timeoutMs)(context, {
+      title: `removal of ${stack}`,
+      jobs: () => [{ Kind: "removal", Stack: stack }],
+      async poll(signal) {
+        const status = await client.get<CloneStatus>(clonePath(stack), { signal }).catch(
+          ignoreMissing,
+        );
+        if (!status || status.State === "gone") return { result: [] };
+        return status.Obstacles?.length ? { result: status.Obstacles } : "runs";
+      },
+    });
+    if (obstacles.length === 0) print(`Removed the clone ${stack} with all its data`);
+    for (const obstacle of obstacles) {
+      warn(
+        printableLine(
+          `Some data of ${stack} is not deleted yet, and fleet keeps trying on ${obstacle}`,
+        ),
+      );
+    }
+    return obstacles.length === 0;
+  } catch (error) {
+    if (error instanceof ConnectError || error instanceof InterruptedError) throw error;
+    warnOfFailure(context, error);
+    return false;
+  }
 }
 
 /** Follows a job until `--timeout` is over. */

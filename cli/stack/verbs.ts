@@ -40,6 +40,10 @@ export const STACK: Entries = {
     summary: "Write the files of a stack's project into a folder",
     load: () => import("./checkout.ts"),
   },
+  clone: {
+    summary: "Make a sealed copy of a stack with its data, to try changes on",
+    load: () => import("./clone.ts"),
+  },
   edit: {
     summary: "Change the compose file that the cluster keeps, and deploy it",
     load: () => import("./edit.ts"),

@@ -15,6 +15,8 @@ export const CheckoutMark = obj({
   Variables: map(str),
   /** Set if it was written at the project's own path. While it stays there, it mounts in place. */
   OwnPath: opt(str),
+  /** Set if the stack is a clone: its original. The folder then never means another stack. */
+  CloneOf: opt(str),
 });
 export type CheckoutMark = Infer<typeof CheckoutMark>;
 

@@ -45,6 +45,8 @@ const Folder = obj({
    * has none of the app's data, so the client names no `Node`.
    */
   CheckedOut: opt(uint),
+  /** Set if that checkout is a clone's. Unsealed, its file would mount the original's data. */
+  IsOfClone: opt(bool),
   /** The sources of the bind mounts. If absent, the sources are plain paths on the nodes. */
   Paths: opt(list(FoundPath)),
   /** The project's volumes and paths that the services of inactive profiles mount. */

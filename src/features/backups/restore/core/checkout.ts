@@ -17,6 +17,7 @@ import { isWithin, liesInLostData, namesOfData } from "./project_plan.ts";
 import { isTrusted } from "./project_trust.ts";
 import type { Project } from "../../records/core/stored_project.ts";
 import type { Version } from "@/src/features/stacks/records/model/stack.ts";
+import { cloneOf } from "@/src/model/stacks/clone.ts";
 
 interface CheckoutRequest {
   readonly stack: string;
@@ -48,7 +49,7 @@ export function planCheckout(view: View, request: CheckoutRequest): Checkout {
   const Own = request.folder && ownFolder(view, project, request.folder, projectPath);
   if (Own) checkNotLost(view, project, cleanPath(`${Own.Root}/${projectPath}`));
   return {
-    Mark: markOf(project),
+    Mark: markOf(view, project),
     Time: version.Time,
     Author: version.Author,
     From: version.Folder?.Path ?? "",
@@ -102,11 +103,12 @@ function commonFolder({ Path, Paths = [] }: Project["Folder"]): string {
   return cleanPath(`/${names.slice(0, names.length - Math.max(0, ...stepsUp)).join("/")}`);
 }
 
-function markOf({ stack, version }: Project): CheckoutMark {
+function markOf(view: View, { stack, version }: Project): CheckoutMark {
   const pwd = version.Project?.Variables.find(({ Name }) => Name === "PWD")?.Value;
   const home = version.Folder?.Home;
   const Variables = { ...(home && { HOME: home }), ...(pwd && { PWD: pwd }) };
-  return { Stack: stack, Version: version.Number, Variables };
+  const CloneOf = cloneOf(view, stack)?.Of;
+  return { Stack: stack, Version: version.Number, Variables, ...(CloneOf && { CloneOf }) };
 }
 
 /** The relative paths that services mount, and that the checkout does not have. */

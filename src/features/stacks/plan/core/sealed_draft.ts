@@ -16,6 +16,11 @@ import type { View } from "@/src/model/view.ts";
 import type { PlacedPaths } from "../../project_files/core/place_paths.ts";
 import type { StackData } from "../../records/model/stack.ts";
 import type { DeployRequest } from "../../request/request.model.ts";
+import { IMAGE_LABEL } from "@/src/core/stack/naming.ts";
+import { clusterReference } from "@/src/model/images/cluster_image.ts";
+import { withoutDigest } from "@/src/model/images/image_digest.ts";
+import { taggedImage } from "@/src/model/images/tagged_image.ts";
+import { currentVersion } from "../../versions/core/history.ts";
 
 /** What a request asks for. */
 export interface Asked {
@@ -32,6 +37,12 @@ export interface Asked {
 export function maybeSealed(view: View, request: DeployRequest, asked: Asked): Asked {
   const { objects, paths, contents } = asked;
   const clone = cloneOf(view, objects.name);
+  if (!clone && request.Folder?.IsOfClone) {
+    throw new FleetError(
+      "not-found",
+      `the clone ${objects.name} was removed: delete its folder, and make a new clone with fleet stack clone`,
+    );
+  }
   if (!clone) return asked;
   if (request.Repo) checkIsNoClone(view, clone.Name, "follows no repository");
   if (request.Takeover) checkIsNoClone(view, clone.Name, "takes over no project of Compose");
@@ -41,7 +52,8 @@ export function maybeSealed(view: View, request: DeployRequest, asked: Asked): A
     objects.files.map(({ kind, name }) => [`${kind} ${name}`, ownDataName(clone, name)]),
   );
   const sealed = sealStack(view, clone, {
-    services: objects.services.map((spec) => withFileNames(spec, fileNames)),
+    services: objects.services.map((spec) => withFileNames(spec, fileNames))
+      .map((spec) => withOriginalBuild(view, clone, request, spec)),
     networks: objects.networks.map((network) => specOf(network as Parameters<typeof specOf>[0])),
   });
   const isMounted = (name: string): boolean =>
@@ -77,6 +89,34 @@ function checkServices(clone: Clone, specs: readonly ServiceSpec[], { Run }: Dep
       `service ${key} ${why}, so the clone ${clone.Name} could reach past its seal: remove that setting, or leave the service out of the clone's file`,
     );
   }
+}
+
+/**
+ * An image that a stack builds is named after the stack. A clone keeps the original's image until it
+ * has built its own.
+ */
+function withOriginalBuild(
+  view: View,
+  clone: Clone,
+  { Folder }: DeployRequest,
+  spec: ServiceSpec,
+): ServiceSpec {
+  const label = spec.Labels?.[IMAGE_LABEL] ?? "";
+  const ownPrefix = `${clusterReference(clone.Name)}/`;
+  const isBuiltNow = [spec.Name, taggedImage(label)].some((key) => Folder?.Built?.[key ?? ""]);
+  if (!label.startsWith(ownPrefix) || isBuiltNow) return spec;
+  const original = `${clusterReference(clone.Of)}/${label.slice(ownPrefix.length)}`;
+  const Image = taggedImage(original);
+  const ran = currentVersion(view, clone.Name)?.Parts?.Services.find(({ Name }) =>
+    Name === spec.Name
+  );
+  if (!ran || withoutDigest(ran.Image) !== Image) return spec;
+  const ContainerSpec = { ...spec.TaskTemplate?.ContainerSpec, Image };
+  return {
+    ...spec,
+    Labels: { ...spec.Labels, [IMAGE_LABEL]: original },
+    TaskTemplate: { ...spec.TaskTemplate, ContainerSpec },
+  };
 }
 
 type FileNames = ReadonlyMap<string, string>;

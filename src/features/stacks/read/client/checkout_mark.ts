@@ -9,20 +9,35 @@ import type { FileEnvironment } from "./file_context.ts";
 /**
  * Undefined if the folder is no checkout of this stack. Deployed under another name, a checkout is
  * an ordinary project with its own data.
- * @throws FleetError invalid if the file is damaged
+ * @throws FleetError invalid if the file is damaged, or if the folder is another stack's clone
  */
 export async function readCheckoutMark(
   env: FileEnvironment,
   folder: string,
   stack: string,
 ): Promise<CheckoutMark | undefined> {
+  const mark = await markIn(env, folder);
+  if (!mark || mark.Stack === stack) return mark;
+  if (mark.CloneOf === undefined) return undefined;
+  throw new FleetError(
+    "invalid",
+    `${folder} is the project of the clone ${mark.Stack}, and deploys only under that name: change ${stack} in its own folder`,
+  );
+}
+
+/** The name of the clone whose project is in the folder, if there is one. */
+export async function cloneIn(env: FileEnvironment, folder: string): Promise<string | undefined> {
+  const mark = await markIn(env, folder);
+  return mark?.CloneOf === undefined ? undefined : mark.Stack;
+}
+
+async function markIn(env: FileEnvironment, folder: string): Promise<CheckoutMark | undefined> {
   const path = `${folder}/${CHECKOUT_FILE}`;
   const isFromGit = env.checkout !== undefined;
   if (isFromGit || !await env.exists(path)) return undefined;
   try {
     const text = new TextDecoder().decode(await env.readFile(path, "other"));
-    const mark = decode(CheckoutMark, maybeJson(text), CHECKOUT_FILE);
-    return mark.Stack === stack ? mark : undefined;
+    return decode(CheckoutMark, maybeJson(text), CHECKOUT_FILE);
   } catch (error) {
     throw new FleetError(
       "invalid",

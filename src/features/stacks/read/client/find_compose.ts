@@ -14,6 +14,7 @@ import { isAbsent, throwRefusal } from "./file_errors.ts";
 import { Variables } from "./variables.ts";
 import type { Provide } from "./providers.ts";
 import { DEFAULT_FILES, OVERRIDE_FILES } from "@/src/core/stack/load/file_names.ts";
+import { cloneIn } from "./checkout_mark.ts";
 
 /** The flags of all commands that read compose files. */
 export interface ComposeFlags {
@@ -90,6 +91,8 @@ export async function findCompose(context: FileContext, flags: ComposeFlags): Pr
 
   const folder = givenFolder ?? folderOfFirstFile(names, here);
   if (readsDotEnv) await variables.readDotEnv(folder);
+  const clone = await cloneIn(env, folder);
+  if (clone !== undefined) variables.fixProjectName(clone);
   return { texts, folder, home, variables, lookup: variables.lookup };
 }
 
@@ -153,6 +156,14 @@ async function projectFiles(env: FileEnvironment, start: string): Promise<string
     if (file !== undefined) {
       const override = await firstInFolder(env, folder, OVERRIDE_FILES);
       return override === undefined ? [file] : [file, override];
+    }
+    // A clone's folder often lies inside the original's, which the search must not reach.
+    const clone = await cloneIn(env, folder);
+    if (clone !== undefined) {
+      throw new FleetError(
+        "invalid",
+        `there is no compose.yaml in ${folder}, the folder of the clone ${clone}: go to its project, or name the file with --file`,
+      );
     }
     if (folderOf(folder) === folder) break;
   }

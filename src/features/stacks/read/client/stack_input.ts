@@ -144,6 +144,7 @@ export async function readUncheckedInput(
     ...(InactiveMounts.length > 0 && { InactiveMounts }),
     ...(checkout && { Checkout: checkout }),
     ...(mark && { CheckedOut: mark.Version }),
+    ...(mark?.CloneOf !== undefined && { IsOfClone: true }),
   };
   return await withSourceForm(project, Folder, warn, {
     file,

@@ -22,6 +22,7 @@ export class Variables {
   readonly warnings: string[] = [];
   readonly #context: FileContext;
   readonly #values = new Map<string, string>();
+  readonly #fixed = new Map<string, string>();
   /** The env files that were read, in their order. */
   readonly #files: EnvFile[] = [];
   #rules: Rules;
@@ -36,7 +37,13 @@ export class Variables {
     this.#context = context;
   }
 
-  readonly lookup: Lookup = (name) => this.#context.env.variable(name) ?? this.#values.get(name);
+  readonly lookup: Lookup = (name) =>
+    this.#fixed.get(name) ?? this.#context.env.variable(name) ?? this.#values.get(name);
+
+  /** Neither the shell nor a file can give the project another name afterwards. */
+  fixProjectName(name: string): void {
+    this.#fixed.set("COMPOSE_PROJECT_NAME", name);
+  }
 
   /** The variables that the env files name, with the values that count. */
   ofFiles(): Record<string, string> {

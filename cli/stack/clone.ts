@@ -1,0 +1,132 @@
+/** `fleet stack clone`: makes a sealed copy of an app with its data, and writes its project's folder. */
+import { FleetError, kindOf, withCause } from "@/src/base/errors.ts";
+import { printableLine } from "@/src/base/printable.ts";
+import { checkStackName } from "@/src/core/stack/naming.ts";
+import type {
+  CloneAnswer,
+  CloneRequest,
+  CloneStatus,
+} from "@/src/features/clones/records/model/clone_api.ts";
+import type { Checkout } from "@/src/features/stacks/read/checkout.model.ts";
+import type { Deployment } from "@/src/features/stacks/records/model/stack.ts";
+import { ignoreMissing } from "@/src/client/client.ts";
+import { cleanPath } from "@/src/model/data/task_data.ts";
+import { EXIT } from "../exit_codes.ts";
+import { followJob, onChange } from "../jobs/follow.ts";
+import { defineVerb, type VerbContext } from "../verb.ts";
+import { checkoutEntries, joined } from "./checkout_entries.ts";
+import { followDeployment } from "./follow.ts";
+import { stackPath } from "./follow_data.ts";
+
+export const verb = defineVerb({
+  define: (command) =>
+    command.argument("<source>", "The app to clone")
+      .argument("<name>", "Name of the clone, and of its folder here")
+      .value("--backup <id>", "Begin with one of fleet stack backups, also of a removed app")
+      .value("--kept <id>", "Begin with old data of fleet volume ls, as a failover has left it")
+      .list("--without <service>", "Leave this service out")
+      .flag("--open", "Let the clone reach the internet and your network")
+      .flag("--dry-run", "Only say where the data would go")
+      .addHelpText(
+        "after",
+        "\nThe clone gets the app's version, its variables, and a copy of all its data at one moment. It is sealed:\n" +
+          "it reaches nothing outside itself, and runs no schedule. In its folder, fleet up and fleet compose mean\n" +
+          "the clone. fleet stack rm --volumes removes it with all its data.",
+      )
+      .examples(
+        "fleet stack clone shop shop-test",
+        "fleet stack clone --backup 4f2a91c0 shop shop-monday",
+      ),
+  async run(context, [source = "", name = ""], flags) {
+    const { client, env, print, warn } = context;
+    checkStackName(name);
+    const folder = cleanPath(`${env.cwd()}/${name}`);
+    if (await env.exists(folder)) {
+      throw new FleetError("conflict", `./${name} exists: remove it, or choose another name`);
+    }
+    const body: CloneRequest = {
+      Name: name,
+      ...(flags.backup !== undefined && { Backup: flags.backup }),
+      ...(flags.kept !== undefined && { Kept: flags.kept }),
+      ...(flags.without && { Without: flags.without }),
+      ...(flags.open && { Open: true }),
+      ...(flags.dryRun && { DryRun: true }),
+    };
+    const plan = await client.post<CloneAnswer>(`${stackPath(source)}/clone`, { body });
+    for (const line of plan.Lines) print(printableLine(line));
+    for (const warning of plan.Warnings) warn(printableLine(`warning: ${warning}`));
+    if (flags.dryRun) return EXIT.ok;
+
+    await untilMade(context, name);
+    // The folder comes before the verdict, because a clone that fails is mended there.
+    const project = await writeProject(context, name, folder);
+    const code = await reportStart(context, name);
+    if (project.line) print(printableLine(project.line));
+    return code || project.code;
+  },
+});
+
+const statusOf = ({ client }: VerbContext, name: string, signal?: AbortSignal) =>
+  client.get<CloneStatus>(`${stackPath(name)}/clone`, signal && { signal });
+
+/** @throws FleetError unavailable if the job has failed */
+async function untilMade(context: VerbContext, name: string): Promise<void> {
+  const show = onChange(context.warn);
+  await followJob(context, {
+    title: `clone of ${name}`,
+    jobs: () => [{ Kind: "clone", Stack: name }],
+    async poll(signal) {
+      const status = await statusOf(context, name, signal).catch(ignoreMissing);
+      if (!status) return "unknown";
+      if (status.State === "made") return { result: status };
+      if (status.State !== "copying") {
+        const reason = status.Problem ?? "it was removed";
+        throw new FleetError("unavailable", withCause(`${name} was not made`, reason));
+      }
+      show(`${name}: ${status.Job!.Step}`);
+      return "runs";
+    },
+  });
+}
+
+/** Waits for the verdict on the clone's first deployment. Returns the exit code. */
+async function reportStart(context: VerbContext, name: string): Promise<number> {
+  const { client, print } = context;
+  // An app that Docker's client has deployed has no version, and so its clone has no deployment.
+  const deployment = await client.get<Deployment>(`${stackPath(name)}/deployments/1`)
+    .catch(ignoreMissing);
+  const code = deployment ? await followDeployment(context, deployment, { quiet: true }) : EXIT.ok;
+  if (code !== EXIT.ok) return code;
+  const { Address, IsOpen } = await statusOf(context, name);
+  const state = `${deployment ? "runs" : "is starting"}, ${IsOpen ? "with a way out" : "sealed"}`;
+  print(printableLine(`${name} ${state}${Address ? `: ${Address}` : ""}`));
+  return EXIT.ok;
+}
+
+/** Returns the line that says where the project is, or how to change the clone without one. */
+async function writeProject(
+  { client, env, warn }: VerbContext,
+  name: string,
+  folder: string,
+): Promise<{ line?: string; code: number }> {
+  try {
+    const body = { FolderName: name };
+    const checkout = await client.post<Checkout>(`${stackPath(name)}/checkout`, { body });
+    const entries = [...checkoutEntries(checkout)]
+      .map(([path, entry]) => [path === "" ? folder : `${folder}/${path}`, entry] as const);
+    await (await env.newEntries()).createEntries(new Map(entries));
+    const command = checkout.Command === "fleet up" ? "" : `, for ${checkout.Command}`;
+    const line = `Its project is in ./${joined(name, checkout.Project)}${command}`;
+    return { line, code: EXIT.ok };
+  } catch (error) {
+    // The cluster keeps no files of this app.
+    if (kindOf(error) === "not-found") return { code: EXIT.ok };
+    if (kindOf(error) === "forbidden") {
+      const line =
+        `Only administrators get its files: change it with fleet stack edit ${name}, or with fleet up -p ${name} in your project`;
+      return { line, code: EXIT.ok };
+    }
+    warn(printableLine(withCause(`./${name} is not written`, error)));
+    return { line: `To get its project: fleet stack checkout ${name}`, code: EXIT.failed };
+  }
+}
