@@ -8,10 +8,9 @@ import type { Differences } from "../../freeze/adapters/differences.ts";
 import { bytePath } from "../../disks/adapters/byte_paths.ts";
 import { cloneAll, cloneFiles } from "../../disks/adapters/clones.ts";
 import { ensureLinks, LinkedFiles } from "../../disks/adapters/hard_links.ts";
-import { updateTree } from "../../transfer/adapters/update_tree.ts";
+import { removeInside } from "../../disks/adapters/inside_paths.ts";
 import { walk } from "../../disks/adapters/walk.ts";
-import { copyFolder } from "../../transfer/adapters/local_rsync.ts";
-import type { Selection } from "../../transfer/adapters/rsync_process.ts";
+import { copyFolder, type Selection } from "../../transfer/adapters/local_rsync.ts";
 
 /** A folder, and the folder of its copy. */
 interface Part {
@@ -51,7 +50,7 @@ export class Mirrors {
     try {
       for (const [i, part] of parts.entries()) {
         const earlier = parts.slice(0, i).map(({ to }) => to);
-        await mirror(part, differences[i]!, { ...options, earlier });
+        await mirror(part, differences[i]!, { ...options, earlier, isNew: !exists(part.to) });
       }
     } catch (error) {
       this.#listings.release(differences.map(({ listing }) => listing));
@@ -78,27 +77,17 @@ export class Mirrors {
   }
 }
 
-/** Makes one pass over one part. `earlier` has the copies of the parts before it. */
-async function mirror(
-  part: Part,
-  changes: Differences,
-  { isLive, earlier, signal }: PassOptions & { readonly earlier: readonly string[] },
-): Promise<void> {
-  const { from, to, clones } = part;
-  // Runs rsync. If the selection lists its files (`only`), they are cloned first where possible,
-  // and rsync only updates their properties. `holes` says that there may be sparse files.
-  const run = async (selection: Selection) => {
-    const isCloned = !!clones && !!selection.only && await cloneFiles(part, selection.only, signal);
-    await copyFolder(from, to, { ...selection, isCloned, holes: changes.holes, signal });
-  };
-  const update = {
-    tree: to,
-    earlier,
-    isNew: !exists(to),
-    isLast: !isLive,
-    run,
-    signal,
-  };
+interface PartPass extends PassOptions {
+  /** The copies of the parts before this one, with which it can share hard links. */
+  readonly earlier: readonly string[];
+  /** Whether the copy does not exist yet. */
+  readonly isNew: boolean;
+}
+
+/** Makes one pass over one part. */
+async function mirror(part: Part, changes: Differences, pass: PartPass): Promise<void> {
+  const { to, clones } = part;
+  const { isLive, isNew, signal } = pass;
   // Without `removed`, no file events have named the changes, so the whole folder is cloned.
   if (clones && !changes.removed) {
     // A running container could lead cp out of the folder with a symbolic link. If the folder is
@@ -108,12 +97,55 @@ async function mirror(
     await cloneAll(part, signal);
     // rsync adds what the clone lacks. Without a list of `doubts`, it goes through all files, and
     // `isNew` lets it compare them by size and time alone.
-    return await updateTree({ ...changes, doubts: undefined }, { ...update, isNew: true });
+    return await updateCopy(part, { ...changes, doubts: undefined }, { ...pass, isNew: true });
   }
   // Without a listing, the last pass must compare all files anyway, so a second live pass is
   // wasted.
-  const isWasted = isLive && !update.isNew && changes.listing === "";
-  if (!isWasted) await updateTree(changes, update);
+  const isWasted = isLive && !isNew && changes.listing === "";
+  if (!isWasted) await updateCopy(part, changes, pass);
+}
+
+/** `changes.doubts` has the paths that may differ. If it is undefined, any file may. */
+async function updateCopy(part: Part, changes: Differences, pass: PartPass): Promise<void> {
+  const { doubts, removed, links, holes } = changes;
+  const { earlier, signal } = pass;
+  // `removed` lists the paths to delete. It is set only if the kernel's file events on the source
+  // have reported all changes. Any change then puts `.`, the part's own folder, among the doubts.
+  const isUnchanged = removed && doubts?.length === 0;
+  if (isUnchanged) return;
+  if (removed) await removeInside(part.to, removed, signal);
+  // `links` are the hard links to files of earlier parts. Those files need no second copy.
+  const linked = await ensureLinks(part.to, earlier, links, signal);
+  const only = doubts?.filter((path) => path !== "." && !linked.has(path));
+  if (only?.length) {
+    // Of cloned files, rsync only updates the properties.
+    const isCloned = !!part.clones && await cloneFiles(part, only, signal);
+    await copyFolder(part.from, part.to, { only, isCloned, holes, signal });
+  }
+  const rest = selectionOfRest(changes, pass);
+  if (rest) await copyFolder(part.from, part.to, { ...rest, holes, signal });
+  // Make the hard links again: rsync has removed what was in the way of some.
+  await ensureLinks(part.to, earlier, links, signal);
+}
+
+/** What rsync must still do once the paths in doubt are copied; undefined for nothing. */
+function selectionOfRest(
+  changes: Differences,
+  { isNew, isLive }: PartPass,
+): Selection | undefined {
+  if (!changes.doubts) {
+    // All files are in doubt. A `listing` is the source's record of its files at this pass. Later
+    // passes skip the files that still match it, so this pass must get those right.
+    const mustBeExact = !isLive || changes.listing !== "";
+    return { checksum: mustBeExact && !isNew };
+  }
+  // The file events have named every change, so only the top folder's own metadata is left.
+  if (changes.removed) return { onlyTop: true };
+  // The files in doubt were copied anew, so size and time are enough to compare the other files.
+  // A pass in between can skip that comparison, unless it has started to watch for file events:
+  // the last pass may then copy only what the events report.
+  const mustCompareRest = isNew || !isLive || changes.isWatched;
+  return mustCompareRest ? {} : undefined;
 }
 
 /**

@@ -42,15 +42,17 @@ export function copyProblem(
   return `${cause} needs rsync for exact copies: ${installCommand(missing, machineFamily())}`;
 }
 
-/** Keeps hard links, ACLs, attributes, holes and owners, and compares times to the nanosecond. */
-const RSYNC = [
-  "rsync",
+/**
+ * Keeps owners, hard links, devices, access lists and attributes. Times are compared to the
+ * nanosecond, because a database can change a file many times a second without changing its size.
+ */
+export const EXACT_RSYNC_OPTIONS = [
   "-aHAX",
   ...RSYNC_ATTRIBUTE_FILTERS,
-  "--sparse",
   "--numeric-ids",
   "--modify-window=-1",
 ];
+const RSYNC = ["rsync", ...EXACT_RSYNC_OPTIONS, "--sparse"];
 /**
  * A shell script that copies `$1` to `$2`. rsync copies a folder to a new name only if the source
  * ends with a slash. A link must not get that slash, because rsync would follow it.
