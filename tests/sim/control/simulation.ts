@@ -195,7 +195,7 @@ class Run {
   async #changeStack(): Promise<void> {
     await changeStack(this.#client, this.#managers.truth, this.#random).catch((error) => {
       // A verdict can come just before the request to cancel.
-      const isLate = messageOf(error).includes("is under way");
+      const isLate = /no update, .* is running/.test(messageOf(error));
       if (kindOf(error) !== "unavailable" && !isLate) throw error;
     });
   }
