@@ -1,6 +1,7 @@
 import { withoutRpcCode } from "@/src/base/rpc_code.ts";
 import { globMatcher } from "@/src/base/glob.ts";
 import type { Role } from "@/src/model/access/roles.ts";
+import type { Action } from "@/src/model/app_verdict.ts";
 import { WHOLE_ANSWER_HEADER } from "@/src/model/whole_answer.ts";
 
 /** The current browser session, as fleet's API returns it. */
@@ -82,6 +83,19 @@ export function mayMaintain(stack: string): boolean {
 export function mayDeploy(stack?: string): boolean {
   return isOperator() ||
     (session?.person?.role === "deployer" && (stack === undefined || covers(stack)));
+}
+
+const MAY: Readonly<Record<Role, (stack: string) => boolean>> = {
+  viewer: () => true,
+  maintainer: mayMaintain,
+  deployer: mayDeploy,
+  administrator: isOperator,
+};
+
+/** Of the actions with each label, the first that the session may use. */
+export function allowedActions(actions: readonly Action[]): Action[] {
+  const allowed = actions.filter(({ Role, Stack = "" }) => MAY[Role](Stack));
+  return [...Map.groupBy(allowed, ({ Label }) => Label).values()].map(([first]) => first!);
 }
 
 const covers = (stack: string): boolean => {

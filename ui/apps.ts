@@ -4,7 +4,7 @@ import { floatingAddressFor } from "@/src/features/floating/model/held.ts";
 import type { NodeRow, ServiceRow, TaskRow } from "@/src/api/ui/rows.ts";
 import type { ListedJob } from "@/src/features/jobs/listed_job.model.ts";
 import type { DeploymentResult } from "@/src/model/stacks/versions.ts";
-import type { AppStatus } from "@/src/features/stacks/status/app_status.model.ts";
+import type { AppStatus, ClusterStatus } from "@/src/features/stacks/status/app_status.model.ts";
 import { type Finding, withResult } from "@/src/features/stacks/records/model/finding.ts";
 import type { ServiceUpdates } from "@/src/features/updates/newer_images/model/outdated.ts";
 import type { ListedVolume } from "@/src/features/volumes/inventory/volume_list.model.ts";
@@ -32,8 +32,14 @@ export interface App extends StackRow {
   readonly jobs: readonly ListedJob[];
   /** Its services that have newer images. */
   readonly updates?: readonly ServiceUpdates[];
-  /** The managers' word on its home, and on the death of its machines. */
-  readonly status?: AppStatus | undefined;
+  /** Absent for an app without services. */
+  readonly status?: Status | undefined;
+}
+
+/** An app's part of `fleet status`, and the whole answer. */
+export interface Status {
+  readonly app: AppStatus;
+  readonly cluster: ClusterStatus;
 }
 
 export function listApps(
@@ -91,22 +97,11 @@ export function withJobs(whole: State, jobs: readonly ListedJob[]): State {
 /** The most machines that an app's card names. */
 const MAX_MACHINES = 2;
 
-/** `on h1`, or `moving from h1 to h2` during a move. An app without tasks is where its data is. */
-export function whereabouts(store: Store, { services, volumes }: App): string {
-  const listed = (all: readonly string[]): string => {
-    const names = [...new Set(all)].sort();
-    return names.length > MAX_MACHINES ? `${names.length} machines` : names.join(" and ");
-  };
-  const moving = volumes.filter(({ Move }) => Move);
-  if (moving.length > 0) {
-    const [from, to] = [moving.map(({ Node }) => Node), moving.map(({ Move }) => Move!.ToName)];
-    return `moving from ${listed(from)} to ${listed(to)}`;
-  }
-  const ofTasks = services.flatMap(({ id }) => store.tasksByService.get(id) ?? [])
-    .filter(({ desired, state }) => desired === "running" && state !== "complete")
-    .flatMap(({ node }) => store.tables.node.get(node)?.name ?? []);
-  const names = listed(ofTasks.length > 0 ? ofTasks : volumes.map(({ Node }) => Node));
-  return names && `on ${names}`;
+/** Such as `on h1`. Empty until the status is loaded. */
+export function whereabouts({ status }: App): string {
+  const names = status?.app.Machines ?? [];
+  if (names.length === 0) return "";
+  return `on ${names.length > MAX_MACHINES ? `${names.length} machines` : names.join(" and ")}`;
 }
 
 /** One object for each state, labelled as `fleet status` labels it. */
@@ -187,13 +182,6 @@ export function backupState(
     return state("bad", `${age}; failed or overdue`);
   }
   return state(share ? "busy" : "ok", age);
-}
-
-/** The managers know of backups that the list of volumes lacks, such as that of empty data. */
-export function appBackupState({ volumes, problems, status }: App, now: number): State {
-  const listed = backupState(volumes, now, problems);
-  if (listed.tone !== "busy" || status?.Backup.Kind !== "whole") return listed;
-  return state("ok", `${ago(Date.parse(status.Backup.At), now)} ago`);
 }
 
 export const withoutScheme = (url: string): string => url.replace(/^https?:\/\//, "");

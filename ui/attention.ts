@@ -1,4 +1,5 @@
-import type { Action, Problem, ProblemList } from "@/src/model/problem.ts";
+import type { Action } from "@/src/model/app_verdict.ts";
+import type { Problem, ProblemList } from "@/src/model/problem.ts";
 import { counted } from "./format.ts";
 import type { Loaded } from "./loading.ts";
 import { type State, state, toneOfProblems } from "./states.ts";

@@ -12,36 +12,48 @@ const RETRY_MS = 1_000;
 /** The leader keeps an ended operation for five minutes. */
 const MAX_TRIES = 300;
 
-/**
- * Has the leader stop, start or restart services, and returns its warnings at the end.
- * @param onDone gets the ids of the services that are done, also before a failure
- * @throws the reason of a failure
- */
-export async function operate(
-  send: Send,
-  Kind: Upkeep,
-  ids: readonly string[],
-  onDone?: (ids: string[]) => void,
-): Promise<readonly string[]> {
-  const request: OperationRequest = { Kind, Services: ids.map((ID) => ({ ID, Goal: "started" })) };
-  let record = await send<Operation>("POST", "/api/fleet/operations", request);
-  for (;;) {
-    onDone?.(record.Services.filter(({ State }) => State === "done").map(({ ID }) => ID));
-    if (record.Result === "done") return record.Warnings;
-    if (record.Result === "failed") throw new Error(failureOf(record));
-    record = await nextState(send, record);
-  }
-}
+/** The operation of one dialog. A retry continues it until its result is known. */
+export class Operator {
+  #key = crypto.randomUUID();
 
-/** Waits for a change of the operation. It goes on without the page, so a lost request is repeated. */
-async function nextState(send: Send, { ID, Kind, Version }: Operation): Promise<Operation> {
-  for (let tries = 0; tries < MAX_TRIES; tries++) {
-    try {
-      return await send<Operation>("GET", `/api/fleet/operations/${ID}?after=${Version.Index}`);
-    } catch (error) {
-      if (error instanceof ApiFailure && error.status < 500) throw error;
+  constructor(private readonly send: Send) {}
+
+  /**
+   * Has the leader stop, start or restart services, and returns its warnings at the end.
+   * @param onDone gets the ids of the services that are done, also before a failure
+   * @throws the reason of a failure
+   */
+  async run(
+    Kind: Upkeep,
+    ids: readonly string[],
+    onDone?: (ids: string[]) => void,
+  ): Promise<readonly string[]> {
+    const Services = ids.map((ID) => ({ ID, Goal: "started" as const }));
+    const request: OperationRequest = { Kind, Services, Key: this.#key };
+    let record = await this.send<Operation>("POST", "/api/fleet/operations", request);
+    for (;;) {
+      onDone?.(record.Services.filter(({ State }) => State === "done").map(({ ID }) => ID));
+      if (record.Result !== "running") break;
+      record = await this.#nextState(record);
     }
-    await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
+    this.#key = crypto.randomUUID();
+    if (record.Result === "failed") throw new Error(failureOf(record));
+    return record.Warnings;
   }
-  throw new Error(`The ${Kind} has begun, but no manager answers. Check it before you repeat it.`);
+
+  /** Waits for a change of the operation. It goes on without the page, so a lost request is repeated. */
+  async #nextState({ ID, Kind, Version }: Operation): Promise<Operation> {
+    const path = `/api/fleet/operations/${ID}?after=${Version.Index}`;
+    for (let tries = 0; tries < MAX_TRIES; tries++) {
+      try {
+        return await this.send<Operation>("GET", path);
+      } catch (error) {
+        if (error instanceof ApiFailure && error.status < 500) throw error;
+      }
+      await new Promise((resolve) => setTimeout(resolve, RETRY_MS));
+    }
+    throw new Error(
+      `The ${Kind} has begun, but no manager answers. Check it before you repeat it.`,
+    );
+  }
 }

@@ -30,16 +30,6 @@ export const stacksKey = (store: Store): string =>
 export const currentFile = (stack: StackRow | undefined): StackVersion | undefined =>
   stack?.kept?.Versions.find(({ Result }) => Result !== "aborted");
 
-/**
- * The page that rolls back the whole stack, if `page` rolls back a service whose trouble is due to
- * the stack's last deployment. Otherwise the stack's file would stay broken.
- */
-export function stackRollback(stack: ListedStack | undefined, page: string): string | undefined {
-  if (stack?.LastWorking === undefined) return undefined;
-  const isDue = stack.Deployed.some((id) => page === `#/service/${id}/rollback`);
-  return isDue ? `#/stack/${stack.Name}/edit/${stack.LastWorking}` : undefined;
-}
-
 /** All stacks, sorted by name. */
 export function useStacks(): readonly StackRow[] {
   const services = Map.groupBy(useStore().list("service"), ({ stack }) => stack);

@@ -1,6 +1,7 @@
 /** The colour and the word for the state of a task, service or node. All pages use these. */
 import type { NodeRow, ServiceCount, ServiceRow, TaskRow } from "@/src/api/ui/rows.ts";
 import type { ListedJob } from "@/src/features/jobs/listed_job.model.ts";
+import { machineState, machineWords } from "@/src/model/nodes/machine_state.ts";
 import type { Problem } from "@/src/model/problem.ts";
 import type { ReadinessState } from "@/src/model/services/readiness.ts";
 import { jobWord, leadingJob } from "./jobs.ts";
@@ -45,13 +46,11 @@ export function taskState(
 }
 
 export function nodeState(node: Pick<NodeRow, "state" | "availability">, isSilent = false): State {
-  if (node.availability === "drain" && (node.state !== "ready" || isSilent)) {
-    return state("idle", "drained, off");
-  }
-  if (node.state !== "ready") return state("bad", node.state);
-  if (isSilent) return state("bad", "not connected");
-  if (node.availability === "active") return state("ok", "ready");
-  return state("idle", node.availability === "drain" ? "drained" : "paused");
+  const { availability } = node;
+  const isDown = node.state === "down";
+  const now = machineState({ isDown, isSilent: isSilent || node.state !== "ready", availability });
+  const { tone, text } = machineWords(now, availability === "drain");
+  return state(tone, text);
 }
 
 export const isAbout = ({ Page, Severity }: Problem, service: Pick<ServiceRow, "id">): boolean =>

@@ -5,19 +5,21 @@
 import { FleetError } from "@/src/base/errors.ts";
 import type { ApiService } from "@/src/client/api_types.ts";
 import { segment } from "@/src/client/query.ts";
-import type {
-  AppFailoverPlan,
-  FailoverPlans,
+import {
+  type AppFailoverPlan,
+  type FailoverPlans,
+  planLines,
 } from "@/src/features/volumes/standby/failover_plan.model.ts";
 import { isOneOff } from "@/src/model/services/one_off.ts";
 import { confirm } from "../confirm.ts";
 import { EXIT } from "../exit_codes.ts";
 import { followOperation } from "../jobs/operate.ts";
 import { tasksBefore } from "../jobs/running_again.ts";
+import { ago } from "../render/text.ts";
 import { warnOfFailure } from "../several.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { checkIsManager, continueAlone, readPlans } from "./failover_leader.ts";
-import { aloneLines, obstacleText, planLines, returnLines } from "./failover_texts.ts";
+import { aloneLines, obstacleText, returnLines } from "./failover_texts.ts";
 
 export const verb = defineVerb({
   define: (command) =>
@@ -40,7 +42,8 @@ export const verb = defineVerb({
     const chosen = all ? Apps.filter(isAffected) : names.map((name) => planOf(Apps, name));
     const obstacles = chosen.flatMap((plan) => obstacleText(plan, Leader) ?? []);
     const possible = chosen.filter((plan) => obstacleText(plan, Leader) === undefined);
-    for (const plan of possible) planLines(plan, env.now()).forEach((line) => print(line));
+    const ageOf = (time: string) => ago(time, env.now()).toLowerCase();
+    for (const plan of possible) planLines(plan, ageOf).forEach((line) => print(line));
     for (const obstacle of obstacles) warn(obstacle);
     if (chosen.length === 0) print("No stack is on a machine that counts as lost.");
     const code = obstacles.length > 0 ? EXIT.failed : EXIT.ok;

@@ -4,22 +4,8 @@ import type {
   AppFailoverPlan,
   LeaderState,
 } from "@/src/features/volumes/standby/failover_plan.model.ts";
-import { ago } from "../render/text.ts";
 
 export type OneOfTwo = Extract<LeaderState, { Kind: "one-of-two" }>;
-
-export function planLines(plan: AppFailoverPlan, nowMs: number): string[] {
-  if (plan.Kind !== "from-copies") return [`${plan.App} has no data, and needs no copy`];
-  const copies = plan.Copies.flatMap(({ Names, From, To, At, HasEveryWrite }) => [
-    `${plan.App} starts on ${To} from the copy of ${At.slice(0, 19).replace("T", " ")} UTC, ${
-      ago(At, nowMs).toLowerCase()
-    }: ${Names.join(", ")}`,
-    HasEveryWrite
-      ? `  It loses nothing, because it had stopped on ${From} before that.`
-      : `  It loses what was written on ${From} after that. Those writes stay on that machine's disk.`,
-  ]);
-  return [...copies, ...plan.Warnings.map((warning) => `  WARNING: ${warning}`)];
-}
 
 /** Why the app is not taken over. Undefined if it is. */
 export function obstacleText(plan: AppFailoverPlan, leader: LeaderState): string | undefined {

@@ -7,22 +7,11 @@ import type {
   ClusterStatus,
   MachineStatus,
 } from "@/src/features/stacks/status/app_status.model.ts";
-import {
-  adviceOf,
-  awayText,
-  backupWords,
-  crowdedText,
-  outlookWords,
-  readyStandbyText,
-  standbyWords,
-  stretchWords,
-  takeoverText,
-  tellingOutlooks,
-  type Words,
-} from "@/src/features/stacks/status/words.model.ts";
-import { causeText, hasOutage, STATE_WORDS, stepText } from "@/src/model/app_words.ts";
+import { notesOf, noteText } from "@/src/features/stacks/status/notes.model.ts";
+import { adviceOf, backupWords, type Words } from "@/src/features/stacks/status/words.model.ts";
+import { STATE_WORDS, stepText } from "@/src/model/app_words.ts";
 import { stepWithoutQuorum } from "@/src/model/cluster/tolerance.ts";
-import { outsideText } from "@/src/model/networks/outside_words.ts";
+import { machineWords } from "@/src/model/nodes/machine_state.ts";
 import { type Line, shortened, widthOf, wrappedAdvice } from "../render/lines.ts";
 import { UPGRADE_COMMAND } from "@/src/model/upgrade/gate.ts";
 
@@ -36,15 +25,10 @@ const HEADERS = ["APP", "STATE", "MACHINE", "BACKUP"];
 const MIN_NAME = 12;
 const MAX_ADDRESS = 28;
 const MAX_MACHINE = 20;
-const MAX_REASON = 300;
 const GAP = "  ";
 const INDENT = "  ";
 /** The line about the machines names them all if there are no more than this. */
 const MAX_LISTED = 6;
-
-/** The problems that an app's row and its other notes tell already. */
-const TOLD_KINDS = ["standby", "app-away"];
-const MAX_PROBLEMS = 2;
 
 export function statusScreen(status: ClusterStatus, options: ScreenOptions): Line[] {
   const paragraph = (words: Words | string) => wrappedAdvice(words, options.width, "");
@@ -69,9 +53,11 @@ function machinesWords(machines: readonly MachineStatus[]): Words {
   const count = machines.length === 1 ? "1 machine" : `${machines.length} machines`;
   const unready = machines.filter(({ State }) => State !== "ready");
   const listed = (machines.length > MAX_LISTED ? unready : machines).slice(0, MAX_LISTED);
-  const names = listed.map(({ Name, State }) => State === "ready" ? Name : `${Name} (${State})`);
-  const isLost = unready.some(({ State }) => State === "down" || State === "silent");
-  const tone = isLost ? "bad" : "idle";
+  const wordsOf = ({ State, IsDrained }: MachineStatus) => machineWords(State, IsDrained === true);
+  const names = listed.map((machine) =>
+    machine.State === "ready" ? machine.Name : `${machine.Name} (${wordsOf(machine).text})`
+  );
+  const tone = unready.some((machine) => wordsOf(machine).tone === "bad") ? "bad" : "idle";
   if (machines.length <= MAX_LISTED) return { tone, text: `${count}: ${names.join(", ")}` };
   const ready = `${count}, ${machines.length - unready.length} ready`;
   return { tone, text: names.length > 0 ? `${ready}; not ${names.join(", ")}` : ready };
@@ -120,7 +106,9 @@ function appLines(status: ClusterStatus, options: ScreenOptions): Line[] {
   const lines = status.Apps.flatMap((app, index) => {
     const inRow = ifFits(app.Address);
     const below = app.Address === undefined || inRow ? [] : [app.Address];
-    const notes = [...below, ...notesOf(app, status, options)];
+    const told = notesOf(app, status, options.isDetailed)
+      .map((note): Words => ({ tone: note.tone, text: noteText(note) }));
+    const notes = [...below, ...told];
     const name = { tone: "strong", text: shortened(app.Name, options.width) } as const;
     const hasOwnLine = widthOf(name) > nameWidth;
     return [
@@ -171,64 +159,4 @@ function machineCell({ Machines, Home }: AppStatus): Words | string {
   if (Home?.Machine === first) return marked(" (home)");
   const isAway = Home !== undefined && Machines.length > 0;
   return isAway ? { tone: "busy", text: marked(" (away)") } : marked("");
-}
-
-/** What has happened to the app, and the command that helps. */
-function verdictNotes(app: AppStatus, status: ClusterStatus, isDetailed: boolean): Words[] {
-  // The line about the leader has the cause and the command for all apps.
-  if (!status.HasLeader && app.State === "unknown") return [];
-  const takeover = status.HasLeader ? takeoverText(app, status.Machines) : undefined;
-  if (takeover && !isDetailed) return [{ tone: "busy", text: takeover }];
-  const tone = STATE_WORDS[app.State].tone === "bad" ? "bad" : "busy";
-  const causes = causesOf(app, isDetailed).map((text): Words => ({ tone, text }));
-  const canAct = status.HasLeader || app.Problems?.[0]?.Kind === "quorum-lost";
-  const step = takeover ?? (canAct && app.Next && stepText(app.Next));
-  // `fleet status APP` is the step of a failover, whose lines are on this screen already.
-  const isShown = !takeover && app.Next?.Command === `fleet status ${app.Name}`;
-  return step && !isShown ? [...causes, { tone: "busy", text: step }] : causes;
-}
-
-function causesOf(app: AppStatus, isDetailed: boolean): string[] {
-  const { Trouble, Problems = [] } = app;
-  const problems = Problems.filter(({ Kind }) => !TOLD_KINDS.includes(Kind));
-  const isTrouble = ({ Subject }: { Subject: string }) => Subject === Trouble?.Service;
-  const reason = problems.find(isTrouble)?.Cause ?? Trouble?.Reason;
-  const causes = [
-    ...Trouble ? [`${Trouble.Service}: ${reason}`] : [],
-    ...problems.filter((problem) => !isTrouble(problem))
-      .map(({ Subject, Cause }) =>
-        Subject === `stack ${app.Name}` ? Cause : causeText(Subject, Cause)
-      ),
-  ];
-  if (causes.length === 0 && app.State === "unreachable") return ["fleet's proxy does not run"];
-  return isDetailed ? causes : causes.slice(0, hasOutage(app) ? 1 : MAX_PROBLEMS).map(beginningOf);
-}
-
-/** The lines below an app's row. */
-function notesOf(app: AppStatus, status: ClusterStatus, options: ScreenOptions): Words[] {
-  const { isDetailed } = options;
-  const notes = verdictNotes(app, status, isDetailed);
-  const away = awayText(app);
-  if (away) notes.push({ tone: "busy", text: away });
-  for (const text of app.Closed ?? []) notes.push({ tone: "busy", text });
-  const ready = !hasOutage(app) && readyStandbyText(app);
-  if (ready) notes.push({ tone: "ok", text: `standby: ${ready}` });
-  for (const outlook of tellingOutlooks(app).slice(0, isDetailed ? undefined : 1)) {
-    const { tone, text } = outlookWords(app, outlook, Date.parse(status.At));
-    notes.push({ tone, text: `if ${outlook.Machine} dies: ${text}` });
-  }
-  const stretch = stretchWords(app);
-  if (stretch) notes.push(stretch);
-  const standby = status.IsSettling ? undefined : standbyWords(app);
-  if (standby) notes.push(standby);
-  for (const crowded of app.Crowded) notes.push({ tone: "busy", text: crowdedText(crowded) });
-  for (const containers of app.OutsideContainers ?? []) {
-    notes.push({ tone: "busy", text: outsideText(app.Name, containers) });
-  }
-  return notes;
-}
-
-/** A reason can fill the screen. `fleet status APP` has all of it. */
-function beginningOf(text: string): string {
-  return widthOf(text) <= MAX_REASON ? text : `${[...text].slice(0, MAX_REASON - 1).join("")}…`;
 }

@@ -167,7 +167,7 @@ const VERSIONS: readonly StackVersion[] = [
 
 const stackDetails = (Name: string, Versions: readonly StackVersion[] = []): StackDetails => ({
   ...{ Name, Versions, Differences: [], Rules: "swarm", Data: [] },
-  ...{ Services: [], Deployed: [], Folders: [], NodeID: "n1" },
+  ...{ Services: [], Folders: [], NodeID: "n1" },
   ChecksMeaning: true,
 });
 

@@ -13,6 +13,8 @@ const RELEASE_TESTS: readonly string[] = [
   "browser/dashboard_changes",
   "browser/dashboard_devices",
   "browser/dashboard_faults",
+  // CI has the page in the simulator of promises.
+  "browser/dashboard_power_cut",
   // CI has the ranking of the ways out in tests/scenario.
   "browser/dashboard_recovery",
   // CI has the same routes in tests/scenario.

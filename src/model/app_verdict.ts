@@ -2,6 +2,7 @@
  * The one decision on what has happened to an app. It is part of the list of problems, so
  * `fleet status`, `fleet doctor`, the dashboard and notifications all show the same.
  */
+import type { Role } from "./access/roles.ts";
 
 export type AppState =
   | "running"
@@ -28,6 +29,19 @@ export interface NextStep {
   /** The words before the command, such as `To see why`. */
   readonly Aim: string;
   readonly Command: string;
+  /** The dashboard's buttons for the command. */
+  readonly Actions?: readonly Action[];
+}
+
+/**
+ * A link to a page of the dashboard that helps. The user needs at least `Role`, and rights to
+ * `Stack` if that is set. Of several actions with one label, the user gets the first allowed one.
+ */
+export interface Action {
+  readonly Label: string;
+  readonly Page: string;
+  readonly Role: Role;
+  readonly Stack?: string;
 }
 
 export interface AppVerdict {
@@ -44,6 +58,8 @@ export interface AppVerdict {
   readonly Problems: readonly ProblemName[];
   /** The command that helps with the first problem. */
   readonly Next?: NextStep;
+  /** Says where and when the app starts from its standby, while that needs no person. */
+  readonly Takeover?: string;
 }
 
 /** How good the news is. A terminal and the dashboard choose the colour by it. */

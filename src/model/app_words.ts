@@ -100,3 +100,17 @@ export const causeText = (subject: string, cause: string): string =>
   subject.includes(" ") && cause.includes(`${subject} `) ? cause : `${subject}: ${cause}`;
 
 export const stepText = ({ Aim, Command }: NextStep): string => `${Aim}: ${Command}`;
+
+const SECOND_MS = 1_000;
+const MINUTE_MS = 60 * SECOND_MS;
+const HOUR_MS = 60 * MINUTE_MS;
+const DAY_MS = 24 * HOUR_MS;
+
+export function spanText(ms: number, round: (value: number) => number): string {
+  if (ms < 2 * MINUTE_MS) return `${round(ms / SECOND_MS)} s`;
+  if (ms < 2 * HOUR_MS) return `${round(ms / MINUTE_MS)} min`;
+  return ms < 2 * DAY_MS ? `${round(ms / HOUR_MS)} h` : `${round(ms / DAY_MS)} days`;
+}
+
+/** Rounds up, so that the text is an upper limit too. */
+export const limitText = (ms: number): string => spanText(ms, Math.ceil);

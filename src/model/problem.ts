@@ -1,6 +1,6 @@
 /** The form of a problem, with its way out. */
 import type { Role } from "./access/roles.ts";
-import type { AppVerdict, NextStep } from "./app_verdict.ts";
+import type { Action, AppVerdict, NextStep } from "./app_verdict.ts";
 import type { Way } from "./tasks/wait.ts";
 
 /**
@@ -51,17 +51,6 @@ export interface Problem extends Statement {
   readonly LogOf?: string | undefined;
   /** The last log lines of a container that is gone, without secret values. */
   readonly Log?: readonly string[];
-}
-
-/**
- * A link to a page of the dashboard that helps with the problem. The user needs at least `Role`,
- * and rights to `Stack` if that is set.
- */
-export interface Action {
-  readonly Label: string;
-  readonly Page: string;
-  readonly Role: Role;
-  readonly Stack?: string;
 }
 
 /** The result of one check: a problem, or a statement that all is fine. */

@@ -31,9 +31,14 @@ interface Props {
 
 const pathOf = (stack: string): string => `/api/fleet/stacks/${stack}`;
 
-/** `asked` names the dialog that is open. */
+/** `asked` names the dialog that is open, and `target` can name the machine of a move. */
 export function StackData(
-  { name, volumes, asked }: { name: string; volumes: readonly ListedVolume[]; asked: string },
+  { name, volumes, asked, target }: {
+    name: string;
+    volumes: readonly ListedVolume[];
+    asked: string;
+    target: string;
+  },
 ) {
   const load = (signal: AbortSignal) => getJson<StackDataStatus>(`${pathOf(name)}/data`, signal);
   const loaded = useLoaded(`${name} ${asked}`, load, STATUS_EVERY_MS);
@@ -54,7 +59,7 @@ export function StackData(
       {asked === "backup" && mayDeploy(name) && <BackUp {...props} />}
       {asked === "restore" && mayDeploy(name) && <Restore {...props} />}
       {asked === "files" && isOperator() && <BrowseFiles stack={name} onClose={props.onClose} />}
-      {asked === "move" && isOperator() && <Move {...props} />}
+      {asked === "move" && isOperator() && <Move {...props} target={target} />}
       {asked === "schedule" && isOperator() && <Schedule {...props} />}
     </>
   );
@@ -253,11 +258,11 @@ function Restore({ status: { Name: name }, onClose }: Props) {
   );
 }
 
-function Move({ status: { Name: name, Data, Home }, onClose }: Props) {
+function Move({ status: { Name: name, Data, Home }, onClose, target }: Props & { target: string }) {
   const nodes = useStore().list("node").filter(({ state }) => state === "ready");
   const other = nodes.find((node) => Data.some(({ Node }) => Node !== node.name)) ??
     nodes.find((node) => node.name !== Home) ?? nodes[0];
-  const [Node, setNode] = useState(other?.id ?? "");
+  const [Node, setNode] = useState(target || (other?.id ?? ""));
   const [plan, shown] = usePlan<StackMoveAnswer>(`${pathOf(name)}/move`, { Node });
   return (
     <Dialog

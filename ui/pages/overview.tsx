@@ -49,9 +49,7 @@ export function Overview() {
         <ComposeProjectsLink />
         {apps.length === 0 && isOperator() && <FirstSteps />}
         <div class="apps">
-          {active.slice(0, MAX_APPS).map((app) => (
-            <AppCard key={app.path} app={app} knowsData={knowsData} />
-          ))}
+          {active.slice(0, MAX_APPS).map((app) => <AppCard key={app.path} app={app} />)}
         </div>
         {active.length > MAX_APPS && (
           <p>
@@ -68,7 +66,7 @@ export function Overview() {
   );
 }
 
-function AppCard({ app, knowsData }: { app: App; knowsData: boolean }) {
+function AppCard({ app }: { app: App }) {
   const { name, path, services, state, problems, jobs } = app;
   return (
     <article class={`card app tone-${state.tone}`} data-app={name}>
@@ -79,7 +77,7 @@ function AppCard({ app, knowsData }: { app: App; knowsData: boolean }) {
             <a href={`#/${path}`}>{name}</a>
           </h3>
           <Badge {...state} />
-          <p class="soft">{counted(services.length, "service")} {whereabouts(store, app)}</p>
+          <p class="soft">{counted(services.length, "service")} {whereabouts(app)}</p>
         </div>
       </header>
       <JobLines of={jobs} />
@@ -106,7 +104,7 @@ function AppCard({ app, knowsData }: { app: App; knowsData: boolean }) {
           <a class="chip" href={`#/${path}`}>{services.length - MAX_SERVICES} more</a>
         )}
       </span>
-      <Facts rows={appFacts(app, knowsData, "worst")} />
+      <Facts rows={appFacts(app, false)} />
       <footer>
         <AppActions app={app} quiet />
       </footer>

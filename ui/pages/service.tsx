@@ -10,7 +10,7 @@ import { NewerImage } from "../parts/updates.tsx";
 import { useUsage } from "../parts/usage.tsx";
 import { hiddenSpec, useValuesShown } from "../parts/values.tsx";
 import { store } from "../store.ts";
-import { survivalFacts, useStatuses } from "../parts/app_status.tsx";
+import { statusFacts, useStatus } from "../parts/app_status.tsx";
 import { Addresses } from "../parts/app_facts.tsx";
 import { Problems } from "../parts/attention.tsx";
 import { useProblems } from "../problems.ts";
@@ -51,7 +51,7 @@ export function Service({ id, asked }: { id: string; asked: string }) {
   const problems = useProblems().filter((problem) => isAbout(problem, { id }));
   const jobs = useJobs();
   const usage = useUsage();
-  const statuses = useStatuses();
+  const status = useStatus();
   const history = useHistory(id);
   if (!service) {
     return (
@@ -62,6 +62,7 @@ export function Service({ id, asked }: { id: string; asked: string }) {
   }
   const { running, wanted } = live.count(id);
   const state = serviceState(service, live.count(id), problems, jobsOf(jobs, service.stack));
+  const app = status?.Apps.find(({ Kind, Name }) => Kind === "service" && Name === service.name);
   return (
     <>
       <div class="page-head">
@@ -87,7 +88,7 @@ export function Service({ id, asked }: { id: string; asked: string }) {
               "Image": <code>{service.image}</code>,
               "Addresses": <Addresses of={[service]} />,
               "Changed": `${ago(service.updated)} ago`,
-              ...survivalFacts(statuses.get(`service/${service.name}`), "all"),
+              ...(app && statusFacts({ app, cluster: status! }, true)),
             }}
           />
           <UpdateProgress service={service} />

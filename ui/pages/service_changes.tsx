@@ -15,7 +15,7 @@ import { SpecDifference } from "../parts/spec_difference.tsx";
 import { hiddenSpec, useValuesShown } from "../parts/values.tsx";
 import { fieldsOf, type SpecFields, withFields } from "../spec_fields.ts";
 import { restartsInPlace } from "@/src/model/containers/kept_containers.ts";
-import { operate } from "../operate.ts";
+import { Operator } from "../operate.ts";
 import type { Upkeep } from "../stack_upkeep.ts";
 import { forced } from "@/src/model/services/service.ts";
 import { withoutDigest } from "@/src/model/images/image_digest.ts";
@@ -65,8 +65,11 @@ async function update({ service, full }: Props, spec: ServiceSpec, more = ""): P
   return (answer?.Warnings ?? []).filter((text) => !shown.includes(text));
 }
 
-const upkeep = async ({ service }: Props, action: Upkeep): Promise<string[]> =>
-  (await operate(send, action, [service.id])).filter((text) => text !== service.updateWarning);
+function useUpkeep({ service }: Props, action: Upkeep): () => Promise<string[]> {
+  const [operator] = useState(() => new Operator(send));
+  return async () =>
+    (await operator.run(action, [service.id])).filter((text) => text !== service.updateWarning);
+}
 
 function Scale(props: Props) {
   const { service, full, running, onClose } = props;
@@ -111,13 +114,14 @@ function scaled(spec: ServiceSpec, replicas: number): ServiceSpec {
 
 function Stop(props: Props) {
   const { service, running, onClose } = props;
+  const stop = useUpkeep(props, "stop");
   return (
     <Dialog
       title={`Stop ${service.name}`}
       confirm="Stop"
       danger
       onClose={onClose}
-      onConfirm={() => upkeep(props, "stop")}
+      onConfirm={stop}
     >
       <p class="plan">
         {running} {noun(running)}{" "}
@@ -130,6 +134,7 @@ function Stop(props: Props) {
 
 function Start(props: Props) {
   const { service, full, onClose } = props;
+  const start = useUpkeep(props, "start");
   const next = resumedSpec(full.Spec);
   const replicas = next?.Mode?.Replicated?.Replicas;
   return (
@@ -137,7 +142,7 @@ function Start(props: Props) {
       title={`Start ${service.name}`}
       confirm="Start"
       onClose={onClose}
-      onConfirm={() => upkeep(props, "start")}
+      onConfirm={start}
     >
       <p class="plan">
         {replicas === undefined ? "Its tasks" : `${replicas} ${noun(replicas)}`}{" "}
@@ -149,14 +154,14 @@ function Start(props: Props) {
 
 function Restart(props: Props) {
   const { service, full, running, onClose } = props;
+  const restart = useUpkeep(props, "restart");
   const isInPlace = restartsInPlace(full.Spec);
   return (
     <Dialog
       title={`Restart ${service.name}`}
       confirm="Restart"
       onClose={onClose}
-      onConfirm={() =>
-        service.mode.endsWith("job") ? update(props, forced(full.Spec)) : upkeep(props, "restart")}
+      onConfirm={() => service.mode.endsWith("job") ? update(props, forced(full.Spec)) : restart()}
     >
       <p class="plan">
         All {running} {noun(running)} will{" "}

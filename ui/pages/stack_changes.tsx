@@ -5,7 +5,7 @@ import { Dialog, Warnings } from "../parts/basics.tsx";
 import type { StackRow } from "../stack_rows.ts";
 import { haveAllFinished, UPKEEP, type Upkeep, whySpared } from "../stack_upkeep.ts";
 import { store } from "../store.ts";
-import { operate } from "../operate.ts";
+import { Operator } from "../operate.ts";
 
 const EFFECTS: Readonly<Record<Upkeep, string>> = {
   start: "Each service gets the replicas that it had before.",
@@ -17,6 +17,7 @@ const EFFECTS: Readonly<Record<Upkeep, string>> = {
 export function StackChange({ stack, action }: { stack: StackRow; action: Upkeep }) {
   // A second try after a failure must not restart a service twice.
   const [done, setDone] = useState<ReadonlySet<string>>(new Set());
+  const [operator] = useState(() => new Operator(send));
   const repeats = haveAllFinished(stack.services.map(({ id }) => store.count(id)));
   const plan = stack.services.map((service) => ({
     ...service,
@@ -26,8 +27,7 @@ export function StackChange({ stack, action }: { stack: StackRow; action: Upkeep
   }));
   const chosen = plan.filter(({ spared }) => !spared);
   const run = async () => {
-    const warnings = await operate(
-      send,
+    const warnings = await operator.run(
       action,
       chosen.map(({ id }) => id),
       (ids) => setDone(new Set([...done, ...ids])),

@@ -1,6 +1,6 @@
 import { SquareTerminal } from "lucide";
 import type { ServiceRow } from "@/src/api/ui/rows.ts";
-import { mayDeploy, mayMaintain, send } from "../api.ts";
+import { isOperator, mayDeploy, mayMaintain, send } from "../api.ts";
 import { type App, byUrgency, whereabouts } from "../apps.ts";
 import { ago, dateTime } from "../format.ts";
 import { backTo, showPage } from "../hooks.ts";
@@ -12,6 +12,7 @@ import { Addresses, AppActions, appFacts, useApps } from "../parts/app_facts.tsx
 import { Problems } from "../parts/attention.tsx";
 import { USAGE_HEAD, usageCells, useUsage } from "../parts/usage.tsx";
 import { StackData } from "../backups/stack_data.tsx";
+import { DismissFailover, FailOver } from "./failover.tsx";
 import { RecentHistory } from "./history.tsx";
 import { NewVersions } from "./new_versions.tsx";
 import { StackChange } from "./stack_changes.tsx";
@@ -79,6 +80,7 @@ export function Stacks({ asked, name }: { asked: string; name: string }) {
           </Table>
         )}
       <ComposeProjects />
+      {asked === "dismiss" && isOperator() && <DismissFailover app={name} />}
       <Repos asked={asked} name={name} />
     </>
   );
@@ -87,12 +89,13 @@ export function Stacks({ asked, name }: { asked: string; name: string }) {
 /**
  * A stack's page. The `asked` prop names the editor or the dialog that is open. The `version` prop
  * selects which version of the compose file the editor loads. If it is empty, the editor loads the
- * newest version. Without the editor, the page shows the record of that version.
+ * newest version. Without the editor, the page shows the record of that version. For a move, the
+ * prop has the id of the machine.
  */
 export function Stack(
   { name, asked, version }: { name: string; asked: string; version: string },
 ) {
-  const { apps, knowsData } = useApps();
+  const { apps } = useApps();
   const usage = useUsage();
   const stack = apps.find(({ path }) => path === `stack/${name}`);
   const update = useUpdateStatus(name);
@@ -137,11 +140,11 @@ export function Stack(
         <Facts
           rows={{
             Addresses: <Addresses of={stack.services} />,
-            ...appFacts(stack, knowsData, "all"),
+            ...appFacts(stack, true),
           }}
         />
       </section>
-      {stack.services.length > 0 && <Standby app={name} asked={asked} />}
+      {stack.status && <Standby status={stack.status} asked={asked} />}
       <StackServices stack={stack} usage={usage} />
       <RecentHistory app={name} />
       {stack.kept && update && (
@@ -158,7 +161,7 @@ export function Stack(
           onClose={() => backTo(`#/stack/${name}`)}
         />
       )}
-      <StackData name={name} volumes={stack.volumes} asked={asked} />
+      <StackData name={name} volumes={stack.volumes} asked={asked} target={version} />
       {!isUrgent && mayDeploy(name) && record}
       <section class="card">
         <h2>Versions</h2>
@@ -174,6 +177,7 @@ export function Stack(
       {(asked === "stop" || asked === "start" || asked === "restart") && mayMaintain(name) && (
         <StackChange key={asked} stack={stack} action={asked} />
       )}
+      {asked === "failover" && isOperator() && <FailOver app={name} />}
       {asked === "remove" && mayDeploy(name) && <Remove stack={stack} />}
     </>
   );
@@ -207,7 +211,7 @@ function StackServices({ stack, usage }: { stack: App; usage: ReturnType<typeof 
   return (
     <section class="card">
       <h2>
-        Services <span class="soft">{whereabouts(store, stack)}</span>
+        Services <span class="soft">{whereabouts(stack)}</span>
       </h2>
       {stack.services.length === 0 ? <p class="soft">This app has no services now.</p> : (
         <Table

@@ -16,7 +16,6 @@ import { getJson, isOperator, mayDeploy, mayMaintain } from "../api.ts";
 import {
   type App,
   appAddresses,
-  appBackupState,
   findingsState,
   isLocal,
   listApps,
@@ -32,7 +31,7 @@ import { useProblemList } from "../problems.ts";
 import { currentFile, useStacks } from "../stack_rows.ts";
 import { haveAllFinished, UPKEEP, type Upkeep, whySpared } from "../stack_upkeep.ts";
 import { store } from "../store.ts";
-import { survivalFacts, useStatuses } from "./app_status.tsx";
+import { statusFacts, useStatus } from "./app_status.tsx";
 import { Dot } from "./basics.tsx";
 import { Icon } from "./icon.tsx";
 import { AppUpdates, hasNewImage, hasNewVersion, useUpdates } from "./updates.tsx";
@@ -51,7 +50,10 @@ export function useApps(): { apps: readonly App[]; knowsData: boolean } {
   const volumes = knowsData ? data.value.Volumes : [];
   const apps = listApps(store, useStacks(), useProblemList(), volumes, jobs);
   const found = useUpdates();
-  const statuses = useStatuses();
+  const cluster = useStatus();
+  const statuses = new Map(
+    cluster?.Apps.map((app) => [`${app.Kind}/${app.Name}`, { app, cluster }]),
+  );
   return {
     apps: apps.map((app) => ({
       ...app,
@@ -101,11 +103,10 @@ export function Addresses({ of, most = 12 }: { of: readonly ServiceRow[]; most?:
   );
 }
 
-/** The last deployment, the last backup and the death of its `machines`, as rows for `Facts`. */
-export function appFacts(app: App, knowsData: boolean, machines: "worst" | "all") {
-  const { kept, services, volumes, path, updates } = app;
+/** The last deployment and the app's status, as rows for `Facts`. */
+export function appFacts(app: App, isDetailed: boolean) {
+  const { kept, services, path, updates, status } = app;
   const file = kept?.Versions[0];
-  const backup = appBackupState(app, Date.now());
   const findings = services.length > 0 && kept?.Findings;
   const result = file?.Result && file.Result !== "converged" ? `: ${file.Result}` : "";
   return {
@@ -133,17 +134,7 @@ export function appFacts(app: App, knowsData: boolean, machines: "worst" | "all"
     }),
     ...(kept?.Differences[0] && { File: <a href={`#/${path}`}>differs from what runs</a> }),
     ...(updates?.[0] && { Updates: <AppUpdates of={updates} /> }),
-    // Without services, only the app's own page knows its data.
-    ...(services.length > 0 && {
-      "Last backup": volumes.length > 0
-        ? (
-          <a href="#/volumes">
-            <Dot {...backup} />
-          </a>
-        )
-        : <span class="soft">{knowsData ? backup.label : "not known"}</span>,
-    }),
-    ...survivalFacts(app.status, machines),
+    ...(status && statusFacts(status, isDetailed)),
   };
 }
 

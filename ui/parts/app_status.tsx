@@ -1,61 +1,67 @@
-/** The facts of `fleet status` that only the managers can work out, for an app's card and page. */
-import { outsideText } from "@/src/model/networks/outside_words.ts";
+/** What `fleet status` says about an app, for its card and its page. */
 import type { ComponentChildren } from "preact";
-import type { AppStatus, ClusterStatus } from "@/src/features/stacks/status/app_status.model.ts";
-import {
-  awayText,
-  crowdedText,
-  outlookWords,
-  readyStandbyText,
-  standbyWords,
-  stretchWords,
-  tellingOutlooks,
-} from "@/src/features/stacks/status/words.model.ts";
-import { getJson } from "../api.ts";
-import { useLoaded } from "../hooks.ts";
+import type { ClusterStatus } from "@/src/features/stacks/status/app_status.model.ts";
+import { type Note, notesOf } from "@/src/features/stacks/status/notes.model.ts";
+import { backupWords } from "@/src/features/stacks/status/words.model.ts";
+import type { Action } from "@/src/model/app_verdict.ts";
+import { allowedActions, getJson } from "../api.ts";
+import type { Status } from "../apps.ts";
+import { inLocalTime } from "../format.ts";
+import { useLoaded, useRoute } from "../hooks.ts";
+import { useProblemList } from "../problems.ts";
 import { Dot } from "./basics.tsx";
 
 const EVERY_MS = 5_000;
 
-/** By `stack/NAME` or `service/NAME`. It is empty until the first answer, and after a failure. */
-export function useStatuses(): ReadonlyMap<string, AppStatus> {
+/**
+ * Undefined until the first answer, and after a failure. A new verdict or a closed dialog loads it
+ * at once, so that the notes fit the rest of the page.
+ */
+export function useStatus(): ClusterStatus | undefined {
+  const verdicts = useProblemList().Apps?.map(({ State, Problems }) => [State, Problems.length]);
   const load = (signal: AbortSignal) => getJson<ClusterStatus>("/api/fleet/status", signal);
-  const loaded = useLoaded("status", load, EVERY_MS);
-  const apps = loaded.kind === "there" ? loaded.value.Apps : [];
-  return new Map(apps.map((app) => [`${app.Kind}/${app.Name}`, app]));
+  const loaded = useLoaded(`${useRoute()} ${verdicts}`, load, EVERY_MS);
+  return loaded.kind === "there" ? loaded.value : undefined;
 }
 
 /** Keeps a line break out of `30 s`. */
 const withWholeTimes = (text: string): string => text.replace(/(\d) (s|min|h)\b/g, "$1\u00a0$2");
 
-/** Rows for `Facts`: why it is away, what happens if its `machines` die, and what else it risks. */
-export function survivalFacts(
-  app: AppStatus | undefined,
-  machines: "worst" | "all",
+/** Rows for `Facts`: the last backup, and the notes by their topics. */
+export function statusFacts(
+  { app, cluster }: Status,
+  isDetailed: boolean,
 ): Record<string, ComponentChildren> {
-  if (!app) return {};
-  const rows: Record<string, ComponentChildren> = {};
-  const away = awayText(app);
-  if (away) rows["Home"] = <Dot tone="busy" label={away} />;
-  for (
-    const outlook of machines === "worst" ? tellingOutlooks(app).slice(0, 1) : app.IfMachineDies
-  ) {
-    const { tone, text } = outlookWords(app, outlook, Date.now());
-    rows[`If ${outlook.Machine} dies`] = <Dot tone={tone} label={withWholeTimes(text)} />;
-  }
-  const stretch = stretchWords(app);
-  if (stretch) rows["Copies"] = <Dot tone={stretch.tone} label={withWholeTimes(stretch.text)} />;
-  // The app's page has a card for its standby.
-  const ready = readyStandbyText(app);
-  const standby = machines === "worst" &&
-    (ready ? { tone: "ok", text: ready } as const : standbyWords(app));
-  if (standby) rows["Standby"] = <Dot tone={standby.tone} label={standby.text} />;
-  if (app.Crowded.length > 0) {
-    rows["Replicas"] = <Dot tone="busy" label={app.Crowded.map(crowdedText).join("; ")} />;
-  }
-  if (app.OutsideContainers) {
-    const texts = app.OutsideContainers.map((containers) => outsideText(app.Name, containers));
-    rows["Names"] = <Dot tone="busy" label={texts.join("; ")} />;
-  }
-  return rows;
+  const { tone, text } = backupWords(app.Backup, Date.parse(cluster.At));
+  const topics = Map.groupBy(notesOf(app, cluster, isDetailed), ({ topic }) => topic);
+  const rows = [...topics].map((
+    [topic, notes],
+  ) => [topic, notes.map((note) => <NoteLine key={note.text} {...note} />)]);
+  return {
+    "Last backup": (
+      <a href="#/volumes">
+        <Dot tone={tone} label={text} />
+      </a>
+    ),
+    ...Object.fromEntries(rows),
+  };
+}
+
+function NoteLine({ tone, text, actions = [] }: Note) {
+  return (
+    <span class="note" data-note>
+      <Dot tone={tone} label={withWholeTimes(inLocalTime(text))} />
+      <ActionButtons of={actions} />
+    </span>
+  );
+}
+
+export function ActionButtons({ of }: { of: readonly Action[] }) {
+  return (
+    <>
+      {allowedActions(of).map(({ Label, Page }) => (
+        <a class="button" key={Page} href={Page}>{Label}</a>
+      ))}
+    </>
+  );
 }

@@ -1,6 +1,5 @@
 import { ChevronDown, ChevronUp, TriangleAlert } from "lucide";
-import type { Role } from "@/src/model/access/roles.ts";
-import { get, isOperator, mayDeploy, mayMaintain } from "../api.ts";
+import { allowedActions, get, isOperator } from "../api.ts";
 import { type Cause, needsAttention } from "../attention.ts";
 import { inLocalTime, plain } from "../format.ts";
 import { useLoaded } from "../hooks.ts";
@@ -10,8 +9,8 @@ import type { AppVerdict } from "@/src/model/app_verdict.ts";
 import type { Problem, Recovery } from "@/src/model/problem.ts";
 import { KnownProblems, useProblemList, useRecoveries } from "../problems.ts";
 import { givesUp, recoveryLabel, recoveryLoss, recoveryPage } from "../recovery_words.ts";
-import { KeptStacks, stackRollback } from "../stack_rows.ts";
 import { toneOfProblems } from "../states.ts";
+import { ActionButtons } from "./app_status.tsx";
 import { Icon } from "./icon.tsx";
 import { useContext, useEffect, useState } from "preact/hooks";
 import type { ComponentChildren } from "preact";
@@ -27,16 +26,6 @@ const CAUSE_CHARS = 68;
 const MAX_WAYS = 3;
 const MAX_WAIT_MS = 1_500;
 const LAST_LINES = 5;
-/**
- * Maps each role to a function that returns true if the logged-in user has that role's rights on
- * `stack`.
- */
-const MAY: Readonly<Record<Role, (stack: string) => boolean>> = {
-  viewer: () => true,
-  maintainer: mayMaintain,
-  deployer: mayDeploy,
-  administrator: isOperator,
-};
 
 /** Shows the current problems above `children`. These wait a moment, or they would jump down. */
 export function NeedsAttention({ children }: { children: ComponentChildren }) {
@@ -103,11 +92,6 @@ function Item({ problem }: { problem: Cause }) {
   const [isOpen, setOpen] = useState(false);
   const places = [...new Map(problems.map((one) => [`${one.Page} ${one.Subject}`, one]))];
   const named = isOpen ? MAX_PLACES : PLACES_IN_LINE;
-  const stacks = useContext(KeptStacks).filter(({ Name }) => mayDeploy(Name));
-  const usable = actions.filter(({ Role, Stack = "" }) => MAY[Role](Stack))
-    .map(({ Label, Page, Stack }) => (
-      { Label, Page: stackRollback(stacks.find(({ Name }) => Name === Stack), Page) ?? Page }
-    ));
   return (
     <li>
       <div class="problem-line">
@@ -122,13 +106,16 @@ function Item({ problem }: { problem: Cause }) {
         </p>
         <p class="problem-cause soft">{!isOpen && cutAfterWord(inLocalTime(cause), CAUSE_CHARS)}</p>
         <span class="buttons">
-          {usable.map(({ Label, Page }) => <a class="button" key={Page} href={Page}>{Label}</a>)}
+          <ActionButtons of={actions} />
           <button type="button" aria-expanded={isOpen} onClick={() => setOpen(!isOpen)}>
-            {usable.length > 0 ? "Details" : "What helps"}
+            {allowedActions(actions).length > 0 ? "Details" : "What helps"}
             <Icon of={isOpen ? ChevronUp : ChevronDown} />
           </button>
         </span>
       </div>
+      {apps.map(({ Name, Takeover }) =>
+        Takeover && <p key={Name} role="status" data-takeover>{Name} {Takeover}.</p>
+      )}
       {isOpen && <Details problems={problems} apps={apps} />}
     </li>
   );

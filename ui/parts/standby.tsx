@@ -1,31 +1,22 @@
 /** The card with an app's standby: its switch, its progress, and what prevents it. */
-import type { PreparingStandby, StandbyState } from "@/src/model/stacks/standby_state.ts";
-import {
-  failoverText,
-  obstacleWords,
-  preparingText,
-  readyText,
-} from "@/src/model/stacks/standby_words.ts";
-import { getJson, isOperator, send } from "../api.ts";
-import { ago } from "../format.ts";
-import { backTo, showPage, useLoaded } from "../hooks.ts";
-import { store } from "../store.ts";
+import { standbyReport } from "@/src/features/stacks/status/notes.model.ts";
+import type { PreparingStandby } from "@/src/model/stacks/standby_state.ts";
+import { isOperator, send } from "../api.ts";
+import type { Status } from "../apps.ts";
+import { inLocalTime } from "../format.ts";
+import { backTo, showPage } from "../hooks.ts";
 import { Bar, Dialog, Dot } from "./basics.tsx";
 
-const EVERY_MS = 1_500;
 /** A standby needs a copy, images and a lease. */
 const PARTS = 3;
 
 const pathOf = (app: string): string => `/api/fleet/stacks/${app}/standby`;
 
 /** `asked` names the dialog that is open. */
-export function Standby({ app, asked }: { app: string; asked: string }) {
-  const load = (signal: AbortSignal) => getJson<StandbyState>(pathOf(app), signal);
-  const loaded = useLoaded(`${app} ${asked}`, load, EVERY_MS);
-  if (loaded.kind !== "there") return null;
-  const standby = loaded.value;
+export function Standby({ status, asked }: { status: Status; asked: string }) {
+  const { Name: app, Standby: standby } = status.app;
   const isOn = standby.State !== "off";
-  if (!isOn && store.list("node").length < 2) return null;
+  if (!isOn && status.cluster.Machines.length < 2) return null;
   return (
     <section class="card standby" data-standby={standby.State}>
       <div class="page-head">
@@ -43,70 +34,34 @@ export function Standby({ app, asked }: { app: string; asked: string }) {
           </button>
         )}
       </div>
-      <Progress app={app} standby={standby} />
+      {isOn ? <Report {...status} /> : (
+        <p class="soft">
+          A standby keeps this app ready on another machine, with a recent copy of its data.
+          {!isOperator() && " It is off, and an administrator can turn it on."}
+        </p>
+      )}
+      {standby.State === "preparing" && <Progress standby={standby} />}
       {isOperator() && asked === "standby-on" && <TurnOn app={app} />}
       {isOperator() && asked === "standby-off" && <TurnOff app={app} />}
     </section>
   );
 }
 
-function Progress({ app, standby }: { app: string; standby: StandbyState }) {
-  switch (standby.State) {
-    case "off":
-      return (
-        <p class="soft">
-          A standby keeps this app ready on another machine, with a recent copy of its data.
-          {!isOperator() && " It is off, and an administrator can turn it on."}
-        </p>
-      );
-    case "preparing":
-      return <Preparing app={app} standby={standby} />;
-    case "ready": {
-      const { CopiedAt, CopyProblem, Failover } = standby;
-      const isWhole = !CopyProblem && Failover.Kind === "automatic";
-      return (
-        <>
-          <p>
-            <Dot tone={isWhole ? "ok" : "busy"} label={`${readyText(app, standby)}.`} />
-          </p>
-          <p class="soft">
-            {CopiedAt && `The copy is ${ago(Date.parse(CopiedAt))} old. `}
-            {failoverText(app, standby)}.
-          </p>
-          {CopyProblem && <p class="wrong">There is no newer copy: {CopyProblem}</p>}
-        </>
-      );
-    }
-    case "prevented":
-      return (
-        <>
-          <p>
-            <Dot tone="bad" label={`${app} is not ready on another machine:`} />
-          </p>
-          <ul class="list">
-            {standby.Reasons.map((reason) => obstacleWords(app, reason)).map((
-              { Sentence, WayOut },
-            ) => (
-              <li key={Sentence}>
-                {Sentence} → <code>{WayOut}</code>
-              </li>
-            ))}
-          </ul>
-        </>
-      );
-  }
-}
-
-function Preparing({ app, standby }: { app: string; standby: PreparingStandby }) {
-  const done = PARTS - standby.Missing.length;
+function Report({ app, cluster }: Status) {
+  const { tone, text, details } = standbyReport(app, cluster);
   return (
     <>
       <p role="status">
-        <Dot tone="busy" label={`${preparingText(app, standby)}…`} />
+        <Dot tone={tone} label={text} />
       </p>
-      <Bar value={done} of={PARTS} label={`${done} of ${PARTS} steps`} tone="busy" />
+      {details.map((line) => <p class="soft" key={line}>{inLocalTime(line)}</p>)}
     </>
   );
+}
+
+function Progress({ standby }: { standby: PreparingStandby }) {
+  const done = PARTS - standby.Missing.length;
+  return <Bar value={done} of={PARTS} label={`${done} of ${PARTS} steps`} tone="busy" />;
 }
 
 async function setStandby(app: string, body: { Off?: true }): Promise<readonly string[]> {

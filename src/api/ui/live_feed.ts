@@ -3,7 +3,7 @@ import { type Applied, clusterOf, type View } from "../../model/view.ts";
 import type { Objects } from "../../model/objects.ts";
 import type { Backend } from "../backend.ts";
 import type { ManagerState } from "../../model/cluster/manager_state.ts";
-import { toleranceSentence } from "../../model/cluster/tolerance.ts";
+import { silentNodeIds, toleranceSentence } from "../../model/cluster/tolerance.ts";
 import { type ReplicaCount, replicaCount } from "../../model/services/service_status.ts";
 import { readinessOf } from "../../core/orchestrator/readiness.ts";
 import {
@@ -324,7 +324,7 @@ export class LiveFeed {
         managers: [],
       };
     }
-    const { leaderId, managers, silentNodes = [] } = heard;
+    const { leaderId, managers } = heard;
     const voters = managers.filter(({ voter }) => voter);
     const reachable = voters.filter((manager) => manager.reachable).length;
     return {
@@ -333,7 +333,7 @@ export class LiveFeed {
       leader: leaderId,
       tolerance: toleranceSentence(voters.length, reachable),
       quorum: leaderId !== "" && reachable > voters.length / 2,
-      silent: silentNodes.toSorted(),
+      silent: [...silentNodeIds(heard)].sort(),
       managers: managers.map(({ nodeId, reachable, voter }) => ({
         node: nodeId,
         reachable,

@@ -8,10 +8,9 @@ import { compareStates } from "../../model/tasks/task_state.ts";
 import type { Task } from "../../model/tasks/task.ts";
 import { assertTransition, isOnNode } from "../../model/tasks/task_transitions.ts";
 import { type Change, clusterOf, type View } from "../../model/view.ts";
+import { MISSED_HEARTBEATS } from "../../model/cluster/loss_times.ts";
 import { outerAddress } from "../../model/networks/tunnel_plan.ts";
 
-/** A session ends after this many heartbeat periods without a message. */
-export const MISSED_HEARTBEATS = 3;
 /** After a change of leader, nodes have this many heartbeat periods to reconnect. */
 const PERIODS_AFTER_LEADER_CHANGE = 6;
 /**

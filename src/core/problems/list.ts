@@ -1,7 +1,6 @@
-import type { StoredFeature } from "../../model/objects.ts";
 import { nodeChecks } from "./nodes.ts";
 import { recoveries } from "./recoveries.ts";
-import { serviceChecks } from "./services.ts";
+import { serviceChecks, type WaysBack } from "./services.ts";
 import type { View } from "../../model/view.ts";
 import {
   managerCounts,
@@ -11,7 +10,7 @@ import {
 } from "../../model/cluster/tolerance.ts";
 import type { AppVerdict } from "../../model/app_verdict.ts";
 import type { Figure } from "../../model/metrics/figure.ts";
-import type { Check, Notice, Problem, ProblemList } from "../../model/problem.ts";
+import type { Check, Notice, Problem, ProblemList, Recovery } from "../../model/problem.ts";
 import { addressChecks } from "./addresses.ts";
 import { publicPortChecks } from "./public_ports.ts";
 import { versionChecks } from "./versions.ts";
@@ -20,7 +19,7 @@ import type { Node } from "../../model/nodes/node.ts";
 import { carriedRuleChecks } from "./carried_rules.ts";
 
 /** What a feature tells about its own state. */
-export interface WatchedFeature extends StoredFeature {
+export interface WatchedFeature extends WaysBack {
   problems?(view: View, nowMs: number): Iterable<Check>;
   /** Problems that are listed only if none of the `others` tells the same. */
   lastProblems?(view: View, others: readonly Problem[]): Iterable<Problem>;
@@ -60,16 +59,28 @@ export function listProblems(view: View, nowMs: number, managers: Managers): Pro
     [...some].sort((a, b) => +(a.Subject > b.Subject) - +(a.Subject < b.Subject))
   );
   const problems = checks.filter((check): check is Problem => "Kind" in check);
-  const Recoveries = recoveries(view, nowMs);
-  const Problems = [
+  const found = [
     ...problems,
     ...features.flatMap((one) => [...one.lastProblems?.(view, problems) ?? []]),
   ];
+  const hasLeader = !managers.stale;
+  const Problems = hasLeader ? found : found.map(withoutChanges);
   const moment = { nowMs, silentIds: silentNodeIds(managers) };
+  const Apps = features.flatMap((one) => one.judgeApps?.(view, Problems, moment) ?? []);
+  // An app that is about to fail over by itself needs no way out.
+  const isWaiting = ({ ID }: Recovery) =>
+    !Apps.some(({ Kind, Name, Takeover }) => Takeover && ID === `${Kind}/${Name}`);
+  const Recoveries = hasLeader ? recoveries(view, nowMs).filter(isWaiting) : [];
   return {
     ...(Recoveries.length > 0 ? { Recoveries } : {}),
     Problems,
-    Apps: features.flatMap((one) => one.judgeApps?.(view, Problems, moment) ?? []),
+    Apps,
     Fine: checks.filter((check) => !("Kind" in check)),
   };
+}
+
+/** Keeps only the actions that show something, because every change needs a leader. */
+function withoutChanges(problem: Problem): Problem {
+  const Actions = problem.Actions?.filter(({ Role }) => Role === "viewer");
+  return Actions ? { ...problem, Actions } : problem;
 }

@@ -6,7 +6,7 @@ import { hostNameNotes } from "../../model/networks/host_name_notes.ts";
 import { slotsInNeed } from "../data/location/slots_in_need.ts";
 import { action, type Check, fine } from "../../model/problem.ts";
 import { DOCTOR } from "../../model/app_words.ts";
-import type { NextStep } from "../../model/app_verdict.ts";
+import type { Action, NextStep } from "../../model/app_verdict.ts";
 import type { Managers } from "../../model/cluster/tolerance.ts";
 import { engineProblem } from "./engines.ts";
 import { idleMachines } from "./absent_nodes.ts";
@@ -49,7 +49,7 @@ function* ofNode(view: View, node: Node, known: Contacts, nowMs: number): Iterab
     const WayOut = (dated && "check the managers' clocks (timedatectl); if they are right, ") +
       (ID === known.selfId ? log : wayBack(view, node, word, known.absenceOf(node)));
     const since = node.DownSince ? ` since ${minuteText(node.DownSince)}` : "";
-    const Actions = [action("Remove machine…", `${own.Page}/remove`)];
+    const Actions = ID === known.selfId ? [] : removal(view, node, known.absenceOf(node));
     // Every node is unknown for a moment after a change of leader.
     return yield State === "unknown"
       ? { ...said, Kind: "node-unknown", Severity: "notice", WayOut }
@@ -97,6 +97,7 @@ function* ofNode(view: View, node: Node, known: Contacts, nowMs: number): Iterab
     const Sentence = `ready, but ${Availability}: it takes no tasks`;
     const WayOut = `fleet node update --availability active ${word}`;
     const inactive = { ...own, Kind: "node-inactive", Sentence, WayOut };
+    const Actions = [action("Activate…", `${own.Page}/activate`)];
     yield keepsAppsWaiting(view)
       ? {
         ...inactive,
@@ -105,7 +106,8 @@ function* ofNode(view: View, node: Node, known: Contacts, nowMs: number): Iterab
         Plain: `it is ${
           Availability === "drain" ? "drained" : "paused"
         }, and no other machine takes apps`,
-        Next: { Aim: "To let it run apps again", Command: WayOut },
+        Next: { Aim: "To let it run apps again", Command: WayOut, Actions },
+        Actions,
       }
       : { ...inactive, Severity: "notice" };
   }
@@ -182,4 +184,12 @@ function wayBack(view: View, node: Node, word: string, absence: Absence | undefi
   if (absence === "agent-refused") return cure;
   const demote = node.Spec.Role === "manager" ? `fleet node demote ${word}, then ` : "";
   return `${cure}; if it is gone for good, ${demote}fleet node rm --force ${word}`;
+}
+
+/** The button for the first command of {@link wayBack}, if that advises a removal. */
+function removal(view: View, node: Node, absence: Absence | undefined): Action[] {
+  if (absence === "agent-refused" || neededData(view, node).length > 0) return [];
+  return node.Spec.Role === "manager"
+    ? [action("Demote machine…", `#/node/${node.ID}/demote`)]
+    : [action("Remove machine…", `#/node/${node.ID}/remove`)];
 }

@@ -1,6 +1,7 @@
 import { failures, isFailed, isWanted, logOf, newestFirst, sinceMs } from "./failures.ts";
 import { shellWord } from "../../base/shell_words.ts";
 import { humanDuration } from "../../base/duration.ts";
+import type { StoredFeature } from "../../model/objects.ts";
 import type { View } from "../../model/view.ts";
 import { isEvicted, type Task, waitOf } from "../../model/tasks/task.ts";
 import { isStopped } from "../../model/services/stopped.ts";
@@ -11,19 +12,12 @@ import { replicaCount } from "../../model/services/service_status.ts";
 import { dataNames } from "../../model/data/task_data.ts";
 import { reservationOf } from "../data/jobs/reservation.ts";
 import { STACK_LABEL } from "../data/location/task_data.ts";
-import {
-  type Action,
-  action,
-  type Check,
-  fine,
-  type Problem,
-  START_MS,
-} from "../../model/problem.ts";
+import { action, type Check, fine, type Problem, START_MS } from "../../model/problem.ts";
 import { poorHealth } from "../../model/tasks/task_health.ts";
 import { awaitedNodes, idleMachines, nodesOf } from "./absent_nodes.ts";
 import { changeStep } from "./change_step.ts";
 import { isEntrance } from "../../model/services/entrances.ts";
-import type { NextStep } from "../../model/app_verdict.ts";
+import type { Action, NextStep } from "../../model/app_verdict.ts";
 import { withCrashes } from "../../model/tasks/task_restarts.ts";
 import { isTerminal } from "../../model/tasks/task_state.ts";
 import { isClosed, isPaused, modeOf, type Service } from "../../model/services/service.ts";
@@ -45,6 +39,18 @@ const reasonsOf = (tasks: readonly Task[]): string =>
 /** Docker's errors begin with `task:`, which tells a person nothing. */
 const failureText = (task: Task): string =>
   reasonOf(task).replace(/^task: non-zero exit \((\d+)\)/, "its program ends with exit code $1");
+
+/** What a feature that deploys services knows about their earlier versions. */
+export interface WaysBack extends StoredFeature {
+  wayBack?(view: View, service: Service): WayBack | undefined;
+}
+
+export interface WayBack {
+  /** Undoes the whole deployment that has changed the service. */
+  readonly step: NextStep | undefined;
+  /** Whether the service's own rollback would lead to a spec that has failed too. */
+  readonly hasPreviousFailed: boolean;
+}
 
 /** What the checks of one service read. */
 interface Survey {
@@ -150,23 +156,17 @@ function pausedUpdate(survey: Survey): Problem {
   const task = failed[0] ??
     tasks.filter((one) => isFailed(one) && !isEvicted(one)).sort(newestFirst)
       .find(({ SpecVersion }) => SpecVersion?.Index === service.SpecVersion?.Index);
-  const back = rollbackActions(service);
-  const rollBack = {
-    Aim: "To go back to the version before",
-    Command: commandFor(service, "service rollback"),
-  };
+  const back = rollbackStep(survey);
   return {
     ...faultOf(survey),
     Kind: "update-paused",
     Title: task ? `The ${version} version fails` : "An update is unfinished",
     Sentence: [Message || State, task?.Status.Err].filter(Boolean).join(": "),
     ...(task?.Status.Err && { Plain: `its ${version} version fails: ${failureText(task)}` }),
-    Next: back.length > 0 ? rollBack : diagnoseStep(service),
-    WayOut: `${back.length > 0 ? "roll back, or " : ""}update again${
-      task ? " with a spec that works" : ""
-    }`,
+    Next: back ?? diagnoseStep(service),
+    WayOut: `${back ? "roll back, or " : ""}update again${task ? " with a spec that works" : ""}`,
     Tasks: failed.length,
-    Actions: [...back, changeAction(service)],
+    Actions: [...back?.Actions ?? [], changeAction(service)],
     LogOf: logOf(task),
   };
 }
@@ -192,7 +192,7 @@ function missingImage(survey: Survey): Problem {
 function failingTasks(survey: Survey): Problem {
   const { service, failed } = survey;
   const LogOf = logOf(failed[0]);
-  const logs = LogOf ? [action("Logs", `#/logs/service/${service.ID}`, "viewer")] : [];
+  const logs = LogOf ? [logsAction(service)] : [];
   return {
     ...failuresOf(survey),
     Kind: "tasks-fail",
@@ -200,7 +200,7 @@ function failingTasks(survey: Survey): Problem {
     ...nodesAwaitedByApp(survey),
     Plain: failureText(failed[0]!),
     Next: diagnoseStep(service),
-    Actions: [...logs, ...rollbackActions(service), changeAction(service)],
+    Actions: [...logs, ...rollbackStep(survey)?.Actions ?? [], changeAction(service)],
     LogOf,
   };
 }
@@ -261,16 +261,17 @@ function finishCheck(survey: Survey): Check | undefined {
     return fine(nameOf(service), `${countText(survey)}, ${finished} finished`);
   }
   const Command = commandFor(service, "restart");
+  const restart = actionOn(service, "Restart…", "restart", "maintainer");
   return {
     ...warningOf(service),
     Kind: "tasks-fail",
     Title: "A server has ended",
     Sentence: "its program has ended with exit code 0, and no restart policy starts it again",
     WayOut: Command,
-    Next: { Aim: "To start it again", Command },
+    Next: { Aim: "To start it again", Command, Actions: [restart] },
     IsDown: true,
     Tasks: finished,
-    Actions: [changeAction(service)],
+    Actions: [restart, changeAction(service)],
     LogOf: logOf(tasks.toSorted(newestFirst)[0]),
   };
 }
@@ -305,6 +306,7 @@ const diagnoseStep = (service: Service): NextStep => ({
   Aim: "To see why",
   Command: commandFor(service, "diagnose"),
 });
+const logsAction = ({ ID }: Service): Action => action("Logs", `#/logs/service/${ID}`, "viewer");
 
 /** The fields that all problems of a service begin with. */
 function warningOf(service: Service) {
@@ -323,15 +325,27 @@ function failuresOf(survey: Survey) {
   return { ...faultOf(survey), Sentence, Cause: reasonsOf(failed), Tasks: failed.length };
 }
 
-function changeAction(service: Service): Action {
+function actionOn(service: Service, label: string, dialog: string, role: Action["Role"]): Action {
   const Stack = service.Spec.Labels?.[STACK_LABEL] ?? "";
-  return { ...action("Change…", `${pageOf(service)}/change`, "deployer"), Stack };
+  return { ...action(label, `${pageOf(service)}/${dialog}`, role), Stack };
 }
 
-function rollbackActions(service: Service): Action[] {
-  if (!service.PreviousSpec || service.UpdateStatus?.State === "rollback_paused") return [];
-  const Stack = service.Spec.Labels?.[STACK_LABEL] ?? "";
-  return [{ ...action("Roll back…", `${pageOf(service)}/rollback`, "maintainer"), Stack }];
+const changeAction = (service: Service): Action =>
+  actionOn(service, "Change…", "change", "deployer");
+
+/** The step back to a version that has worked; undefined if there is none. */
+function rollbackStep({ view, service }: Survey): NextStep | undefined {
+  const features: readonly WaysBack[] = view.features;
+  const { step, hasPreviousFailed } =
+    features.map((feature) => feature.wayBack?.(view, service)).find(Boolean) ?? {};
+  const isFormerFailing = hasPreviousFailed || service.UpdateStatus?.State === "rollback_paused";
+  if (!service.PreviousSpec || isFormerFailing) return step;
+  const own = actionOn(service, "Roll back…", "rollback", "maintainer");
+  return {
+    Aim: "To go back to the version before",
+    Command: step?.Command ?? commandFor(service, "service rollback"),
+    Actions: [...step?.Actions ?? [], own],
+  };
 }
 
 const countText = ({ count }: Survey): string => `${count.running} of ${count.wanted} run`;

@@ -3,13 +3,17 @@
  * returns by this answer, and the list of problems reports it.
  */
 import { shellWord } from "../../base/shell_words.ts";
+import type { Action } from "../../model/app_verdict.ts";
 import { timeMs } from "../../model/meta.ts";
 import { type Node, nodeName } from "../../model/nodes/node.ts";
+import { action } from "../../model/problem.ts";
 import { servicesOfProject } from "../../model/relations.ts";
 import { type Away, type ProjectHome, recordOfProject } from "../../model/stacks/project_home.ts";
 import { stuckMoveOf } from "../../model/stacks/stuck_move.ts";
 import type { View } from "../../model/view.ts";
-import { usedData } from "../data/location/project_data.ts";
+import { reservationOf } from "../data/jobs/reservation.ts";
+import { projectData, usedData } from "../data/location/project_data.ts";
+import { isReady } from "../data/location/reach.ts";
 import { nameOfNode } from "../data/waits/phrases.ts";
 import { homeNodeOf } from "./away.ts";
 import { isAllowedOn } from "./project_home.ts";
@@ -99,6 +103,25 @@ export function hasDataToBring(view: View, app: string, home: Node): boolean {
 /** The command that moves an app to a node, and makes that node its home. */
 export const moveCommand = (app: string, node: string): string =>
   `fleet stack move ${shellWord(app)} ${shellWord(node)}`;
+
+/** The dashboard's button for {@link moveCommand}. */
+export const moveAction = (label: string, app: string, nodeId: string): Action =>
+  action(label, `#/stack/${app}/move/${nodeId}`);
+
+/** The move that a person can choose now. An app that returns by itself needs none, and a job prevents it. */
+export function homecomingActions(view: View, app: string, state: AwayFromHome): Action[] {
+  const { runsOn, homecoming: { kind } } = state;
+  if (kind === "when-back" || kind === "soon" || !isReady(view, runsOn.id)) return [];
+  if (projectData(view, app).some(({ name }) => reservationOf(view.get("volume", name)))) return [];
+  const home = homeNodeOf(view, recordOfProject(view, app)!.Away!);
+  const [label, node] = home
+    ? ["Bring home…", home]
+    : [`Stay on ${runsOn.name}…`, view.get("node", runsOn.id)!];
+  return takesApps(node) ? [moveAction(label, app, node.ID)] : [];
+}
+
+const takesApps = (node: Node): boolean =>
+  node.Status.State === "ready" && (node.Spec.Availability ?? "active") === "active";
 
 /** What brings the app back, as the second half of a sentence such as "shop runs on h2; …". */
 export function homecomingText(

@@ -41,6 +41,7 @@ import { readContent } from "./project_files/adapters/read_content.ts";
 import { unstoredEditProblems } from "./project_files/core/stored_edits.ts";
 import { storeEdits, storeEditsOf } from "./project_files/leader/store_edits.ts";
 import { watchFiles } from "./project_files/leader/stale_files.ts";
+import { wayBack } from "./versions/core/way_back.ts";
 import { judgeApps } from "./status/core/verdicts.ts";
 import { riskProblems } from "./status/core/problems.ts";
 import { statusRoutes } from "./status/status.routes.ts";
@@ -143,6 +144,7 @@ export const stacks: Feature<Pick<Host, "engine" | "tasks">> = {
   // Failed deployments are listed only if no other problem says the same.
   lastProblems: failedDeployments,
   judgeApps,
+  wayBack,
   // What the cluster's history records when a row of these tables changes.
   news: { deployment: historyEntriesOfDeployment, operation: removalNews, stack: homeNews },
   reconcilers: (

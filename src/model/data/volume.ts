@@ -122,6 +122,7 @@ export const VolumePlace = obj({
    * that was made after the tasks had stopped. `DownAt` is when the lost node
    * was marked as down, so a node that has died wrote nothing after it. `To` is the name of the
    * node that took over. A later move takes this record along, so the place's node can be another.
+   * `IsSeen` is set once a person has dismissed the failover's notice.
    */
   FromCopy: opt(
     obj({
@@ -131,6 +132,7 @@ export const VolumePlace = obj({
       DownAt: opt(str),
       MayRunOn: opt(str),
       HasEveryWrite: opt(bool),
+      IsSeen: opt(bool),
     }),
   ),
   /**

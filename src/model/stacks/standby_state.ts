@@ -34,20 +34,28 @@ export interface ReadyStandby {
   readonly Failover: StandbyFailover;
   /** Set if services without data may start on a further node, as under Swarm's rules. */
   readonly MaySpread?: true;
+  /** Set while the app's node, `Node`, is down. No new copy is made then. */
+  readonly Loss?: {
+    readonly Node: string;
+    /** The longest time until the app runs again. Absent if a person must start the failover. */
+    readonly StartsInMs?: number;
+  };
 }
 
 /** What starts the app on its standby's node. */
 export type StandbyFailover =
-  /** `AfterMs` is 0 for an app without data, which starts as soon as its node counts as down. */
+  /** `AfterMs` is the time from a power cut until the app runs again, as in `fleet status`. */
   | { readonly Kind: "automatic"; readonly AfterMs: number }
   | { readonly Kind: "by-command"; readonly Why: WhyByCommand }
+  /** The managers `Down` are missing already, so the loss of the app's node leaves no leader. */
+  | { readonly Kind: "no-majority"; readonly Down: readonly string[] }
   /** The app runs on the only manager, `Node`. Without it, nothing can start the app. */
   | { readonly Kind: "only-manager"; readonly Node: string };
 
 /**
  * - `chosen`: the waiting time is 0.
- * - `few-nodes`: fewer than three nodes are ready.
- * - `no-quorum`: without the app's node, too few managers are left.
+ * - `few-nodes`: fewer than three nodes answer.
+ * - `no-quorum`: the app's node is one of two managers.
  * - `in-doubt`: the app's node is lost, and the app may still run there or have stopped on purpose.
  * - `older-files`: a mount of the project has outgrown what the cluster stores.
  */
@@ -87,6 +95,8 @@ export type StandbyObstacle =
   | { readonly Kind: "data-missing"; readonly Node: string; readonly Name: string }
   /** The app's node, `Node`, was lost before its first copy. */
   | { readonly Kind: "never-copied"; readonly Node: string }
+  /** The app's node, `Node`, was lost during a safe update, with data that no copy has. */
+  | { readonly Kind: "updating"; readonly Node: string }
   /** A program outside fleet listens at one of the app's ports on the standby's node. */
   | { readonly Kind: "taken-port"; readonly Problem: string }
   | { readonly Kind: "no-room"; readonly Problem: string }

@@ -1,5 +1,6 @@
 /** The words for the state of an app's standby, for the command line and the list of problems. */
 import { shellWord } from "../../base/shell_words.ts";
+import { limitText } from "../app_words.ts";
 import { stretchReason } from "../data/copy_stretch.ts";
 import { dataTitle } from "../data/data_title.ts";
 import type {
@@ -69,6 +70,11 @@ export function obstacleWords(app: string, obstacle: StandbyObstacle): ObstacleW
         `${obstacle.Node} was lost before all data had a copy`,
         `bring ${obstacle.Node} back`,
       );
+    case "updating":
+      return words(
+        `its safe update has data on ${obstacle.Node} that the copy lacks`,
+        `start ${obstacle.Node}, or give the update up with fleet stack cancel ${app}`,
+      );
     case "taken-port":
       return words(obstacle.Problem, "stop that program, or publish another port");
     case "no-room":
@@ -97,7 +103,8 @@ export const preparingText = (app: string, { Node, Missing }: PreparingStandby):
 
 const BY_COMMAND: Record<WhyByCommand, string> = {
   "chosen": "The automatic failover is turned off",
-  "few-nodes": "Fewer than three machines cannot tell a dead one from a broken cable",
+  "few-nodes":
+    "While fewer than three machines answer, they cannot tell a dead one from a broken cable",
   "no-quorum": "Without its machine, too few managers are left to decide",
   "in-doubt": "Its machine is lost, but may still run it or have newer data",
   "older-files": "It would get older files of its project (see fleet doctor)",
@@ -108,35 +115,49 @@ const shortDuration = (ms: number): string =>
   ms % 60_000 === 0 ? `${ms / 60_000} min` : `${Math.round(ms / 1000)} s`;
 
 /** `shop is ready on h2; its data is copied every 1 min`. */
-export function readyText(app: string, { Node, CopiedAt, EveryMs, Stretch }: ReadyStandby): string {
+export function readyText(app: string, state: ReadyStandby): string {
+  const { Node, CopiedAt, EveryMs, Stretch, Loss } = state;
+  if (Loss) return `${app} is ready on ${Node}; ${Loss.Node} is down, so no new copy is made`;
   if (Stretch) return `${app} is ready on ${Node}; ${stretchReason(Stretch)}`;
   const data = CopiedAt ? `its data is copied every ${shortDuration(EveryMs)}` : "it has no data";
   return `${app} is ready on ${Node}; ${data}`;
 }
 
-/** Says how the app gets to its standby's node if its own machine dies. */
+/** How an app whose machine is down will run again. It can follow the app's name. */
+export function takeoverText(app: string, { Node, Loss }: ReadyStandby): string {
+  const inMs = Loss?.StartsInMs;
+  if (inMs === undefined) {
+    return `to start it from its standby on ${Node}: fleet stack failover ${app}`;
+  }
+  return inMs > 0
+    ? `starts from its standby on ${Node} within ${limitText(inMs)}`
+    : `is about to start from its standby on ${Node}`;
+}
+
+/** Says how the app gets to its standby's node if its own machine dies, or has died. */
 export function failoverText(app: string, state: ReadyStandby): string {
-  const { Node, Failover } = state;
+  const { Node, Failover, Loss } = state;
   switch (Failover.Kind) {
     case "automatic":
-      return automaticText(state, Failover.AfterMs);
-    case "by-command":
-      return `${
-        BY_COMMAND[Failover.Why]
-      }, so a person must start it on ${Node}: fleet stack failover ${app}`;
+      return Loss ? `It ${takeoverText(app, state)}` : automaticText(state, Failover.AfterMs);
+    case "by-command": {
+      const when = Loss ? "" : " if its machine dies";
+      const way = `a person must start it on ${Node}${when}: fleet stack failover ${app}`;
+      return `${BY_COMMAND[Failover.Why]}, so ${way}`;
+    }
+    case "no-majority":
+      return `Without ${
+        Failover.Down.join(" and ")
+      }, too few managers are left to take ${app} over if its machine dies too`;
     case "only-manager":
       return `${Failover.Node} is the only manager, so nothing can take ${app} over if it dies: fleet node promote ${Node}`;
   }
 }
 
-/** @param afterMs 0 for an app without data */
-function automaticText({ Node, MaySpread }: ReadyStandby, afterMs: number): string {
-  if (afterMs === 0) {
-    const where = MaySpread ? `${Node} or another machine` : Node;
-    return `If its machine dies, it starts on ${where} by itself`;
-  }
-  const start = `If its machine is lost for ${
-    shortDuration(afterMs)
-  }, it starts on ${Node} by itself`;
-  return MaySpread ? `${start}; services without data may start on another machine` : start;
+function automaticText({ Node, CopiedAt, MaySpread }: ReadyStandby, afterMs: number): string {
+  const where = MaySpread && !CopiedAt ? `${Node} or another machine` : Node;
+  const start = `If its machine dies, it starts on ${where} by itself after ${limitText(afterMs)}`;
+  return MaySpread && CopiedAt
+    ? `${start}; services without data may start on another machine`
+    : start;
 }

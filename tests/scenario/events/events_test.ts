@@ -228,6 +228,28 @@ Deno.test("after a failed deployment, the command takes the whole app back", asy
   assert.equal(Apps![0]!.Next?.Command, "fleet stack rollback shop");
 });
 
+Deno.test("after two failed deployments, no rollback leads to the first of them", async () => {
+  using world = await withShop();
+  for (const tag of [8, 9]) {
+    world.push(tag);
+    await world.deploy();
+    await world.pass(120);
+  }
+  const rollbacks = () =>
+    listProblems(world.store, world.clock.now(), ONE_MANAGER).Problems
+      .flatMap(({ Actions = [] }) => Actions).filter(({ Label }) => Label === "Roll back…")
+      .map(({ Role, Page }) => `${Role} ${Page.replace(/service\/\w+/, "service")}`);
+  const ofStack = "deployer #/stack/shop/edit/1";
+  // The paused update has kept the first version as the service's own way back.
+  assert.deepEqual(rollbacks(), [ofStack, "maintainer #/service/rollback"]);
+  const { Services } = world.store.get("deployment", "shop.2")!;
+  const { ID, Spec: Index } = Services.find(({ Changed }) => Changed)!;
+  world.write((tx) => {
+    tx.update("service", { ...tx.get("service", ID)!, PreviousSpecVersion: { Index } });
+  });
+  assert.deepEqual(rollbacks(), [ofStack]);
+});
+
 Deno.test("a limited account gets no command for a service that it does not see", async () => {
   await using home = await Home.start();
   const ann: Person = { id: "a", name: "ann", role: "viewer", stacks: ["shop"], hideOthers: true };

@@ -151,7 +151,7 @@ export class Observer implements AsyncDisposable {
 
 /** The lines of "Needs attention" in their order, and the badge of each card. */
 function dashboardText({ Problems, Apps = [] }: ProblemList): string {
-  const lines = needsAttention(Problems).flatMap(({ problems }) => {
+  const lines = needsAttention(Problems).flatMap(({ problems, actions }) => {
     const apps = Apps.filter(({ Problems: [first] }) =>
       first && problems.some((problem) => isNamed(problem, first))
     );
@@ -160,7 +160,11 @@ function dashboardText({ Problems, Apps = [] }: ProblemList): string {
     const steps = new Set(
       apps.flatMap(({ Next }) => stepBeyondList(Next) ?? []).map((step) => `  ${stepText(step)}`),
     );
-    return [`${headline && `${headline}: `}${problems[0]!.Title} (${subjects})`, ...steps];
+    const buttons = [...new Set(actions.map(({ Label }) => ` [${Label}]`))].join("");
+    return [
+      `${headline && `${headline}: `}${problems[0]!.Title} (${subjects})${buttons}`,
+      ...steps,
+    ];
   });
   const cards = Apps.map((app) => `card ${app.Name}: ${appState(app).label}`);
   return [...lines, ...cards].join("\n") + "\n";

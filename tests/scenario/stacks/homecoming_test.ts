@@ -470,6 +470,29 @@ Deno.test("a failover is one problem for its app, with the loss of a dead machin
   assert.match(told(), /^notice: it runs on n1, away from its home n2, since a failover.*$/);
 });
 
+Deno.test("a person dismisses a failover's notice, and the data and the way home stay", async () => {
+  const app = await App.start(SHOP);
+  const warnings = () =>
+    [...volumeProblems(app.store, app.nowMs), ...ownMoveProblems(app.store, app.nowMs)]
+      .filter(isProblem).filter(({ Kind }) => ["volume-data", "app-away"].includes(Kind))
+      .filter(({ Severity }) => Severity === "warning")
+      .map(({ Kind, Actions = [] }) => `${Kind}: ${Actions.map(({ Page }) => Page)}`);
+  app.copyData("n2", "n1");
+  app.lose("n2");
+  await app.advance(MINUTE_MS);
+  await app.takeOver("n1");
+  app.perform("failover.dismiss", { name: "other" });
+  assert.deepEqual(warnings(), ["volume-data: #/stacks/dismiss/s"]);
+  const places = () =>
+    app.store.get("volume", "s_a")!.Places.map(({ FromCopy: _, ...rest }) => rest);
+  const before = places();
+  app.perform("failover.dismiss", { name: "s" });
+  assert.deepEqual([warnings(), places()], [[], before]);
+  app.setNodeState("n2", "ready");
+  await app.run();
+  assert.deepEqual(warnings(), ["app-away: #/stack/s/move/n2"]);
+});
+
 Deno.test("a machine that joins under the name of a removed home is the home", async () => {
   const app = await App.start(WEB);
   app.lose("n2");

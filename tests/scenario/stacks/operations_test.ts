@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { StartError } from "@/src/core/task/controller.ts";
 import type { Operation } from "@/src/features/stacks/operations/operation.model.ts";
-import { operate } from "@/ui/operate.ts";
+import { Operator } from "@/ui/operate.ts";
 import { LiveWorld } from "./live_world.ts";
 import { newsOf } from "@/src/features/history/core/news.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";
@@ -36,7 +36,7 @@ const SURFACES: Record<string, (world: LiveWorld, kind: Kind) => Promise<unknown
   "fleet compose": compose,
   async "the dashboard"(world, kind) {
     if (kind === "down") return await world.send("DELETE", "/api/fleet/stacks/shop");
-    await operate(world.send, kind, ["db", "web"].map((key) => world.service(key).ID));
+    await new Operator(world.send).run(kind, ["db", "web"].map((key) => world.service(key).ID));
   },
 };
 
@@ -374,4 +374,24 @@ Deno.test("a wait after work on data takes no program that ends at once for runn
     const { Result, Services: [web] } = world.sim.store.get("operation", ID)!;
     assert.match(`${Result} ${web!.Reason ?? ""}`, said);
   }
+});
+
+Deno.test("the dashboard's retry after a lost answer restarts nothing twice", async () => {
+  await using world = await LiveWorld.start(shop());
+  world.events.splice(0);
+  let isLost = true;
+  const operator = new Operator(async <T>(method: string, path: string, body?: unknown) => {
+    const answer = await world.send<T>(method, path, body);
+    if (isLost) throw new Error("lost");
+    return answer;
+  });
+  const restart = () => operator.run("restart", ["db", "web"].map((key) => world.service(key).ID));
+  await assert.rejects(restart, /lost/);
+  await assert.rejects(restart, /lost/);
+  isLost = false;
+  await restart();
+  assert.equal(world.sim.store.count("operation"), 1);
+  assert.deepEqual(world.events.splice(0), EVENTS.restart);
+  await restart();
+  assert.deepEqual(world.events, EVENTS.restart, "a later restart is a new one");
 });

@@ -22,7 +22,7 @@ Deno.test("a standby is ready once one node has the copy and the images, under a
     Node: "n2",
     CopiedAt: timeText(cluster.nowMs),
     EveryMs: 60_000,
-    Failover: { Kind: "automatic", AfterMs: 33_000 },
+    Failover: { Kind: "automatic", AfterMs: 48_000 },
   });
   assert.deepEqual(cluster.sets(), ["/srv/files s_db"]);
   assert.deepEqual([...cluster.images], ["n2 x:1"]);
@@ -52,7 +52,7 @@ Deno.test("the whole app fails over to its standby's node, and gets a new standb
   assert(!starts.has("n2"));
   await cluster.prepare();
   const { Node, Failover } = cluster.state();
-  assert.deepEqual([Node, Failover], ["n2", { Kind: "by-command", Why: "few-nodes" }]);
+  assert.deepEqual([Node, Failover], ["n2", { Kind: "no-majority", Down: ["n1"] }]);
 
   cluster.setNodeState("n1", "ready");
   cluster.set("n2", { Spec: { Availability: "drain" } });
@@ -99,7 +99,7 @@ Deno.test("an app without data starts where its images are, with a service that 
   cluster.set("n2", { Spec: { Availability: "pause" } });
   await cluster.withStandby();
   cluster.set("n2", { Spec: { Availability: "active" } });
-  const Failover = { Kind: "automatic", AfterMs: 0 };
+  const Failover = { Kind: "automatic", AfterMs: 30_000 };
   assert.deepEqual(cluster.state(), { State: "ready", Node: "n3", EveryMs: 60_000, Failover });
   await cluster.cutPower();
   assert.equal(cluster.nodes(STATELESS), "n3");

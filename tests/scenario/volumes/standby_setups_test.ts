@@ -80,7 +80,7 @@ Deno.test("nothing promises a failover while a safe update also holds data witho
     { Machine: "n1", Kind: "stays-down", Obstacle: { Kind: "updating" } },
   ]);
   await cluster.cutPower();
-  assert.deepEqual(cluster.state()["Failover"], { Kind: "by-command", Why: "in-doubt" });
+  assert.deepEqual(cluster.state()["Reasons"], ["updating"]);
   const plan = failoverPlan(cluster.store, "s", { nowMs: cluster.nowMs, silent: [] });
   assert.match(plan.Kind === "refused" ? plan.Reason : "", /start n1, or .* fleet stack cancel s/);
 });
@@ -179,7 +179,7 @@ Deno.test("under Swarm's rules, the status names each node on which an app witho
   assert(state.State === "ready");
   assert.equal(
     failoverText("s", state),
-    "If its machine dies, it starts on n2 or another machine by itself",
+    "If its machine dies, it starts on n2 or another machine by itself after 30 s",
   );
 });
 
@@ -195,11 +195,11 @@ Deno.test("under Swarm's rules, only the services with data are promised the sta
       (spec) => ({ ...spec, Labels: { ...spec.Labels, [RULES_LABEL]: "swarm" } }),
     );
   followSwarm("s_db");
-  assert.equal(text(), "If its machine is lost for 33 s, it starts on n2 by itself");
+  assert.equal(text(), "If its machine dies, it starts on n2 by itself after 48 s");
   followSwarm("s_web");
   assert.equal(
     text(),
-    "If its machine is lost for 33 s, it starts on n2 by itself; " +
+    "If its machine dies, it starts on n2 by itself after 48 s; " +
       "services without data may start on another machine",
   );
 });

@@ -36,7 +36,7 @@ import { droppedFolders } from "../location/current_data.ts";
 const REJOIN_MS = 2 * 60_000;
 
 /** A machine that reboots has this long to be back, because only a person brings an app home. */
-const REBOOT_MS = 45_000;
+export const REBOOT_MS = 45_000;
 
 /** A set whose copies on the node `nodeId` replace its data. */
 export interface Failover {

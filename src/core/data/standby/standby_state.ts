@@ -18,13 +18,14 @@ import type { Task } from "../../../model/tasks/task.ts";
 import type { View } from "../../../model/view.ts";
 import { fitOfTasks } from "../../scheduler/fit.ts";
 import { type CopiedSet, copiedSets, setsOfApp, strangerOn } from "../failover/copied_sets.ts";
+import { isHeldByUpdate } from "../failover/failovers.ts";
 import { leasedMs } from "../failover/stopped_writers.ts";
 import { placeOn, slotsWithDataOn } from "../location/places.ts";
 import { serviceOfSlot, STACK_LABEL } from "../location/task_data.ts";
 import { nameOfNode, nameOfPlace } from "../waits/phrases.ts";
 import { imageOfTask } from "./app_tasks.ts";
 import { paceOfSet } from "./copy_pace.ts";
-import { failoverMode, waitingMs } from "./failover_mode.ts";
+import { failoverMode, lossOf, waitingMs } from "./failover_mode.ts";
 import { equipmentObstacles, standbyObstacles } from "./obstacles.ts";
 import {
   type AppLoad,
@@ -140,6 +141,10 @@ function stateOn(view: View, choice: Choice, nowMs: number): StandbyState {
   const CopyProblem = failedCopy(view, load)?.CopyProblem;
   const EveryMs = load.set?.plan.EveryMs ?? standby.EveryMs;
   const Stretch = load.set && paceOfSet(view, load.set, node.ID).stretch;
+  const Loss = lossOf(view, load, Failover, nowMs);
+  if (Loss && load.set && isHeldByUpdate(view, load.set)) {
+    return prevented([{ Kind: "updating", Node: Loss.Node }]);
+  }
   return {
     State: "ready",
     ...common,
@@ -148,6 +153,7 @@ function stateOn(view: View, choice: Choice, nowMs: number): StandbyState {
     Failover,
     ...(CopyProblem && { CopyProblem }),
     ...(maySpread(view, choice) && { MaySpread: true }),
+    ...(Loss && { Loss }),
   };
 }
 

@@ -37,6 +37,8 @@ const optionFields = {
   Kills: opt(bool),
   /** A restart starts each new task first, where that is safe. */
   StartsFirst: opt(bool),
+  /** Chosen by the client. A request that repeats it gets the first one's record, and no new turn. */
+  Key: opt(str),
 };
 
 export const OperationRequest = obj({

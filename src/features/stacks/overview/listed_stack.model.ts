@@ -40,10 +40,6 @@ export interface ListedStack extends Origin {
   readonly Versions: readonly StackVersion[];
   /** One sentence for each service that is not as the newest version has left it. */
   readonly Differences: readonly string[];
-  /** The ids of the services whose trouble, if they have any, is due to the last deployment. */
-  readonly Deployed: readonly string[];
-  /** The last earlier version that has worked. A rollback to it ends such trouble. */
-  readonly LastWorking?: number;
   /** The result of each service in the last deployment. */
   readonly Findings?: readonly Finding[];
 }

@@ -2,10 +2,9 @@
 import { mountsOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
 import type { View } from "@/src/model/view.ts";
 import { rulesOfStack, servicesOf } from "../records/core/stack_services.ts";
-import { deployedBy, differencesOf } from "../versions/core/changed_services.ts";
+import { differencesOf } from "../versions/core/changed_services.ts";
 import { originOf } from "../versions/core/files_origin.ts";
-import { currentVersion, hasRun, historyOf } from "../versions/core/history.ts";
-import { rollbackTarget } from "../versions/core/rollback_target.ts";
+import { currentVersion } from "../versions/core/history.ts";
 import { versionsOf } from "./version_summaries.core.ts";
 import type { ListedStack, StackDetails } from "./listed_stack.model.ts";
 import { findingsField } from "../verdict/deployment_findings.model.ts";
@@ -19,15 +18,11 @@ import { otherProjectFolders } from "../data/core/renamed_project.ts";
 export function listedStack(view: View, Name: string): ListedStack {
   const current = currentVersion(view, Name);
   const Differences = current ? differencesOf(view, current) : [];
-  const Deployed = current ? deployedBy(view, current) : [];
   const origin = current && originOf(view, current);
   const findings = findingsField(current && view.get("deployment", current.ID));
   const withAborted = true;
   const Versions = versionsOf(view, Name, withAborted);
-  const isFailing = true;
-  const working = rollbackTarget(historyOf(view, Name).filter(hasRun), isFailing);
-  const wayBack = working && { LastWorking: working.version.Number };
-  return { Name, Versions, Differences, Deployed, ...wayBack, ...origin, ...findings };
+  return { Name, Versions, Differences, ...origin, ...findings };
 }
 
 export function stackDetails(view: View, name: string, NodeID: string): StackDetails {

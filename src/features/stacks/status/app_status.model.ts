@@ -1,7 +1,8 @@
 /** The whole answer to `GET /fleet/status`. Machines are given by their names. */
-import type { AppState, NextStep, ProblemName } from "@/src/model/app_verdict.ts";
+import type { Action, AppState, NextStep, ProblemName } from "@/src/model/app_verdict.ts";
 import type { CopyStretch } from "@/src/model/data/copy_stretch.ts";
 import type { OutsideContainers } from "@/src/model/networks/outside_words.ts";
+import type { MachineState } from "@/src/model/nodes/machine_state.ts";
 import type { StandbyState } from "@/src/model/stacks/standby_state.ts";
 
 export interface ClusterStatus {
@@ -25,7 +26,9 @@ export interface ClusterStatus {
 export interface MachineStatus {
   readonly Name: string;
   readonly IsManager: boolean;
-  readonly State: "ready" | "drained" | "paused" | "silent" | "down";
+  readonly State: MachineState;
+  /** Also set while it does not answer. */
+  readonly IsDrained?: true;
 }
 
 export interface AppStatus {
@@ -76,6 +79,8 @@ export type AppHome =
       | "home-removed";
     /** The same in the words of `fleet doctor`, with the command if it needs one. */
     readonly ReturnText: string;
+    /** The dashboard's buttons for the moves that are possible now. */
+    readonly Actions?: readonly Action[];
   };
 
 /** The backups of an app's data. Caches, and data that a person has left out, do not count. */

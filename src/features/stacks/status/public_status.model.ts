@@ -62,7 +62,9 @@ interface PublicStandby {
   readonly Node?: string | undefined;
   readonly CopiedAt?: string | undefined;
   readonly Missing?: readonly string[] | undefined;
-  readonly Failover?: { readonly Kind: "automatic" | "by-command" | "only-manager" } | undefined;
+  readonly Failover?:
+    | { readonly Kind: "automatic" | "by-command" | "no-majority" | "only-manager" }
+    | undefined;
   readonly Reasons?: readonly PublicReason[] | undefined;
 }
 

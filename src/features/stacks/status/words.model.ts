@@ -2,7 +2,7 @@
  * The words for an app's status, which `fleet status`, `fleet doctor` and the dashboard share. The
  * dashboard loads this file, so it imports no schema.
  */
-import { namesText, STATE_WORDS } from "@/src/model/app_words.ts";
+import { limitText, namesText, spanText, STATE_WORDS } from "@/src/model/app_words.ts";
 import type { Tone } from "@/src/model/app_verdict.ts";
 import { stretchText } from "@/src/model/data/copy_stretch.ts";
 import { obstacleWords, preparingText } from "@/src/model/stacks/standby_words.ts";
@@ -12,7 +12,6 @@ import {
   type ClusterStatus,
   type CrowdedService,
   type Loss,
-  type MachineStatus,
   MAX_NAMED_MACHINES,
   type Obstacle,
   type Outlook,
@@ -25,21 +24,7 @@ export interface Words {
   readonly text: string;
 }
 
-const SECOND_MS = 1_000;
-const MINUTE_MS = 60 * SECOND_MS;
-const HOUR_MS = 60 * MINUTE_MS;
-const DAY_MS = 24 * HOUR_MS;
-
-function spanText(ms: number, round: (value: number) => number): string {
-  if (ms < 2 * MINUTE_MS) return `${round(ms / SECOND_MS)} s`;
-  if (ms < 2 * HOUR_MS) return `${round(ms / MINUTE_MS)} min`;
-  return ms < 2 * DAY_MS ? `${round(ms / HOUR_MS)} h` : `${round(ms / DAY_MS)} days`;
-}
-
-/** Rounds up, so that the text is an upper limit too. */
-const limitText = (ms: number): string => spanText(ms, Math.ceil);
-
-const agoText = (time: string, nowMs: number): string =>
+export const agoText = (time: string, nowMs: number): string =>
   `${spanText(Math.max(0, nowMs - Date.parse(time)), Math.round)} ago`;
 
 /** The last backup, short enough for a column: `9 h ago`, `never`. */
@@ -148,13 +133,6 @@ function obstacleText(obstacle: Obstacle, machine: string): string | undefined {
   }
 }
 
-/** Why an app is not at its home, and what brings it back. Undefined if it is not away. */
-export function awayText({ Home }: AppStatus): string | undefined {
-  if (Home?.Kind !== "away") return undefined;
-  const event = Home.Cause === "drain" ? "drain" : "loss";
-  return `away since the ${event} of its home ${Home.Machine}; ${Home.ReturnText}`;
-}
-
 /** What a standby still lacks. Undefined if it is off or ready, which the outlook shows. */
 export function standbyWords({ Name, Standby }: AppStatus): Words | undefined {
   if (Standby.State === "preparing") return { tone: "busy", text: preparingText(Name, Standby) };
@@ -163,28 +141,11 @@ export function standbyWords({ Name, Standby }: AppStatus): Words | undefined {
   return { tone: "bad", text: `its standby is not ready: ${Sentence}; ${WayOut}` };
 }
 
-/** Where the app's standby is. Undefined unless it is ready. */
-export const readyStandbyText = ({ Standby }: AppStatus): string | undefined =>
-  Standby.State === "ready" ? `ready on ${Standby.Node}` : undefined;
-
 /** The outlooks without the obvious one: that an app stays down with the cluster's only machine. */
 export const tellingOutlooks = ({ IfMachineDies }: AppStatus): Outlook[] =>
   IfMachineDies.filter((outlook) =>
     outlook.Kind !== "stays-down" || outlook.Obstacle.Kind !== "only-machine"
   );
-
-/** How an app whose machine is down will run again. Undefined if it has no standby that is ready. */
-export function takeoverText(
-  { Name, State, Standby, Machines: own }: AppStatus,
-  machines: readonly MachineStatus[],
-): string | undefined {
-  const isDown = (name: string) =>
-    machines.some((one) => one.Name === name && one.State === "down");
-  if (State !== "down" || Standby.State !== "ready" || !own.some(isDown)) return undefined;
-  return Standby.Failover.Kind === "automatic"
-    ? `is about to start from its standby on ${Standby.Node}`
-    : `to start it from its standby on ${Standby.Node}: fleet stack failover ${Name}`;
-}
 
 export const crowdedText = ({ Service, Replicas, Machine }: CrowdedService): string =>
   `all ${Replicas} replicas of ${Service} run on ${Machine}`;

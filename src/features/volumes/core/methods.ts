@@ -30,6 +30,7 @@ import { endMoves, type MoveEnd, progressMove } from "../moves/core/move_ends.ts
 import { recallData } from "../inventory/core/recall_after_restore.ts";
 import { recordNodesAsked, reportVolumes } from "../inventory/core/volume_reports.ts";
 import { forgetVolume } from "../inventory/core/volume_records.ts";
+import { dismissFailover } from "../standby/core/failover_problems.ts";
 import type { StackMoveAnswer } from "../moves/stack_move.model.ts";
 
 interface Methods {
@@ -152,6 +153,8 @@ interface Methods {
   "volume.doubt": { args: { nodeId: string; doubt?: "agent" | "witnesses" }; result: null };
   /** Records that the lost node no longer writes to the data that a copy on `nodeId` replaced. */
   "volume.loss-ended": { args: { name: string; nodeId: string }; result: null };
+  /** Ends the notice of the last failover of the app `name`. */
+  "failover.dismiss": { args: { name: string }; result: null };
   /** Records that a node has put its copies in place, or why it cannot. */
   "volume.taken-over": {
     args: { names: readonly string[]; nodeId: string; problem?: string };
@@ -186,5 +189,6 @@ export const methods: Handlers<keyof Methods> = {
   "volume.witness-released": releaseWitness,
   "volume.doubt": recordDoubt,
   "volume.loss-ended": endLoss,
+  "failover.dismiss": dismissFailover,
   "stack.move": moveStack,
 };

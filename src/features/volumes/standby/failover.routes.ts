@@ -32,6 +32,13 @@ export const failoverRoutes: readonly Route[] = [
       return c.json(await failOver(backend, app, c.req.raw.signal));
     },
   }),
+  route("POST /fleet/failovers/:app/dismiss", "End the notice of an app's failover", {
+    dashboard: "operator",
+    async serve(c, { backend }) {
+      await backend.call("failover.dismiss", { name: c.req.param("app") }, c.req.raw.signal);
+      return c.body(null, 204);
+    },
+  }),
 ];
 
 /**

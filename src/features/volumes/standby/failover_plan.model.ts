@@ -41,3 +41,17 @@ export interface FailoverPlans {
   /** Sorted by name. */
   readonly Apps: readonly AppFailoverPlan[];
 }
+
+/** @param ageOf gives words such as `2 minutes ago` */
+export function planLines(plan: AppFailoverPlan, ageOf: (time: string) => string): string[] {
+  if (plan.Kind !== "from-copies") return [`${plan.App} has no data, and needs no copy`];
+  const copies = plan.Copies.flatMap(({ Names, From, To, At, HasEveryWrite }) => [
+    `${plan.App} starts on ${To} from the copy of ${At.slice(0, 19).replace("T", " ")} UTC, ${
+      ageOf(At)
+    }: ${Names.join(", ")}`,
+    HasEveryWrite
+      ? `  It loses nothing, because it had stopped on ${From} before that.`
+      : `  It loses what was written on ${From} after that. Those writes stay on that machine's disk.`,
+  ]);
+  return [...copies, ...plan.Warnings.map((warning) => `  WARNING: ${warning}`)];
+}

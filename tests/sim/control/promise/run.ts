@@ -23,10 +23,14 @@ export interface PromiseResult {
   readonly performed: ReadonlySet<ControlMethod>;
 }
 
-/** `log` gets everything that happens. */
+/**
+ * @param log gets everything that happens
+ * @param onFounded is called once all apps run
+ */
 export async function simulatePromises(
   options: PromiseOptions,
   log?: (line: string) => void,
+  onFounded?: (person: Person) => void,
 ): Promise<PromiseResult> {
   const world = new World(options, log);
   const person = new Person(world);
@@ -36,6 +40,7 @@ export async function simulatePromises(
   try {
     await found(person);
     await untilWell(person);
+    onFounded?.(person);
     if (options.hasWrongClocks) stepClocks(world);
     for (let i = 0; i < options.length; i++) {
       const names = drawEpisode(world);

@@ -99,9 +99,9 @@ export class Terminal {
         error: "",
         remoteManagers: [],
       }),
-      managerState: () => this.#managersSeenBy(this.#machine),
+      managerState: () => this.managersSeenBy(this.#machine),
       managersHeard: async () =>
-        this.#managersSeenBy(quorum.hasLeader(this.#machine) ? quorum.leader! : this.#machine),
+        this.managersSeenBy(quorum.hasLeader(this.#machine) ? quorum.leader! : this.#machine),
       read: async (read) => {
         const member = quorum.memberOn(this.#machine);
         if (!member) throw new FleetError("unavailable", "this node is no manager");
@@ -121,7 +121,7 @@ export class Terminal {
     };
   }
 
-  #managersSeenBy(machine: Machine): ManagerState {
+  managersSeenBy(machine: Machine): ManagerState {
     const { world, world: { quorum } } = this;
     const managers = quorum.managers.map((other) => ({
       nodeId: other.id,

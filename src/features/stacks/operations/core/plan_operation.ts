@@ -58,7 +58,7 @@ export function planOperation(view: View, requester: Requester, request: Request
     };
     return needsCheck ? checkedTarget(view, requester, operation, target) : target;
   });
-  if (JSON.stringify(targets).length > MAX_RECORD_CHARS) {
+  if (JSON.stringify([targets, request.Key]).length > MAX_RECORD_CHARS) {
     throw new FleetError(
       "invalid",
       `these services are too many for one ${request.Kind}: name some of them`,

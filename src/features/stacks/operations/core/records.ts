@@ -40,6 +40,9 @@ const oldestFirst = (a: Operation, b: Operation): number =>
  */
 export function beginOperation(context: Context, id: string, request: NewOperation): Operation {
   const { tx } = context;
+  const isRepeated = ({ Key, Actor }: Operation) => Key === request.Key && Actor === request.Actor;
+  const first = request.Key === undefined ? undefined : [...tx.all("operation")].find(isRepeated);
+  if (first) return first;
   const stored = tx.get("operation", id);
   if (stored) {
     replaceOperation(tx, stored, request);

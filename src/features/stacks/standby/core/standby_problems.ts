@@ -34,7 +34,10 @@ function problemOf(app: string, state: StandbyState): Problem | undefined {
   const reasons = state.Reasons.map((reason) => obstacleWords(app, reason));
   // The loss of these nodes is a problem of its own, which then explains this one.
   const Nodes = state.Reasons.flatMap((reason) =>
-    reason.Kind === "node-unavailable" || reason.Kind === "never-copied" ? reason.Node : []
+    reason.Kind === "node-unavailable" || reason.Kind === "never-copied" ||
+      reason.Kind === "updating"
+      ? reason.Node
+      : []
   );
   const { WayOut: first } = reasons[0]!;
   // The doctor prints this problem, beside the machine's own problems.

@@ -7,13 +7,14 @@ import { standbyState } from "@/src/core/data/standby/standby_state.ts";
 import { nameOfNode, nameOfPlace } from "@/src/core/data/waits/phrases.ts";
 import { outsideContainers } from "@/src/core/data/location/outside_containers.ts";
 import { isGone } from "@/src/core/orchestrator/slots.ts";
-import { homecomingText, homeStateOf } from "@/src/core/scheduler/homecoming.ts";
+import { homecomingActions, homecomingText, homeStateOf } from "@/src/core/scheduler/homecoming.ts";
 import { listProblems } from "@/src/core/problems/list.ts";
 import { plainCause, problemsOf } from "@/src/model/app_words.ts";
 import type { AppVerdict } from "@/src/model/app_verdict.ts";
 import type { Problem } from "@/src/model/problem.ts";
 import { type Managers, silentNodeIds } from "@/src/model/cluster/tolerance.ts";
 import { timeText } from "@/src/model/meta.ts";
+import { machineState } from "@/src/model/nodes/machine_state.ts";
 import { isAwaited, type Node, nodeName } from "@/src/model/nodes/node.ts";
 import { standbyOf } from "@/src/model/stacks/standby.ts";
 import type { View } from "@/src/model/view.ts";
@@ -118,15 +119,14 @@ function machineStatus(
   silentIds: ReadonlySet<string>,
   isSettling: boolean,
 ): MachineStatus {
-  const machine = { Name: nodeName(node), IsManager: node.Role === "manager" };
-  if (isGone(node)) return { ...machine, State: "down" };
   const isSilent = silentIds.has(node.ID) || (node.Status.State !== "ready" && !isSettling);
-  return { ...machine, State: isSilent ? "silent" : availability(node) };
-}
-
-function availability({ Spec }: Node): MachineStatus["State"] {
-  if (Spec.Availability === "drain") return "drained";
-  return Spec.Availability === "pause" ? "paused" : "ready";
+  const availability = node.Spec.Availability;
+  return {
+    Name: nodeName(node),
+    IsManager: node.Role === "manager",
+    State: machineState({ isDown: isGone(node), isSilent, availability }),
+    ...(availability === "drain" && { IsDrained: true }),
+  };
 }
 
 function machinesOf(view: View, { tasks, data }: App): string[] {
@@ -147,5 +147,6 @@ function homeOf(view: View, app: App, nowMs: number): AppHome | undefined {
     Since: timeText(state.sinceMs),
     Return: state.homecoming.kind,
     ReturnText: homecomingText(app.name, state, nowMs),
+    Actions: homecomingActions(view, app.name, state),
   };
 }

@@ -10,6 +10,7 @@ import { foundData, type Whereabouts } from "@/src/core/data/location/whereabout
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { mayMove } from "@/src/core/orchestrator/restart.ts";
 import { fitOfApp, misfitText } from "@/src/core/scheduler/fit.ts";
+import { runsAgainAfterMs } from "@/src/model/cluster/loss_times.ts";
 import { isScratch } from "@/src/model/data/task_data.ts";
 import { withoutDigest } from "@/src/model/images/image_digest.ts";
 import { type Node, nodeName } from "@/src/model/nodes/node.ts";
@@ -29,21 +30,12 @@ export interface Death {
   readonly deadId: string;
   /** What is left of the managers. `one-of-two` can go on alone, if a person says so. */
   readonly managers: "majority" | "one-of-two" | "no-majority" | "only-manager" | "only-machine";
-  /** How long the leader takes to notice the death. */
-  readonly noticeMs: number;
   /** The other nodes that take new tasks, sorted by name. */
   readonly survivors: readonly Node[];
   /** The set of a volume or folder on the dead node; undefined if it gets no copies. */
   setOf(name: string): CopiedSet | undefined;
   copyOf(set: CopiedSet): CopyOutlook | undefined;
 }
-
-/** From the leader's decision to a started container, if its image is there. */
-const START_MS = 15_000;
-
-/** Until a task runs elsewhere. A lease runs out while the leader has yet to notice the death. */
-const afterMs = ({ noticeMs }: Death, leaseMs = 0): number =>
-  Math.max(noticeMs, leaseMs) + START_MS;
 
 const WORST_FIRST: readonly Fate["Kind"][] = [
   "starts-empty",
@@ -151,7 +143,9 @@ function fatesWithoutData(death: Death, tasks: readonly Task[]): Fate[] {
     ? [together]
     : tasks.map((task) => startOn(death, [task], death.survivors));
   return starts.map((start) =>
-    "To" in start ? { Kind: "moves", ...start, AfterMs: afterMs(death) } : staysDown(start)
+    "To" in start
+      ? { Kind: "moves", ...start, AfterMs: runsAgainAfterMs(death.view) }
+      : staysDown(start)
   );
 }
 
@@ -180,7 +174,8 @@ function fateWithCopy(death: Death, app: App, task: Task, set: CopiedSet): Fate 
   if ("Kind" in start) return staysDown(start);
   if (!copy.canRunApps) return staysDown({ Kind: "standby-not-ready" });
   if (copy.waitMs !== "never" && death.managers === "majority") {
-    return { Kind: "fails-over", ...start, AfterMs: afterMs(death, copy.waitMs), Loss: copy.loss };
+    const AfterMs = runsAgainAfterMs(death.view, copy.waitMs);
+    return { Kind: "fails-over", ...start, AfterMs, Loss: copy.loss };
   }
   if (app.kind === "service" && death.managers !== "majority") {
     return staysDown({ Kind: "no-majority" });

@@ -1,15 +1,12 @@
 /** Lets each node die in turn, and collects what happens to the apps that run on it. */
-import { NS_PER_MS } from "@/src/base/duration.ts";
 import { perObject } from "@/src/base/per_object.ts";
 import type { CopiedSet } from "@/src/core/data/failover/copied_sets.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
-import { MISSED_HEARTBEATS } from "@/src/core/dispatcher/sessions.ts";
 import { isGone, isLive, isStopping } from "@/src/core/orchestrator/slots.ts";
-import { CLUSTER_DEFAULTS } from "@/src/model/cluster/cluster.ts";
 import { isAwaited, type Node, nodeName } from "@/src/model/nodes/node.ts";
 import { isRunning } from "@/src/model/services/service_status.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
-import { clusterOf, type View } from "@/src/model/view.ts";
+import type { View } from "@/src/model/view.ts";
 import { MAX_OUTLOOKS, type Outlook } from "../app_status.model.ts";
 import type { App } from "./apps.ts";
 import { copyOutlook } from "./copy_outlook.ts";
@@ -51,7 +48,6 @@ export function outlooksOf(
       view,
       deadId,
       managers: managersAfter(deadId),
-      noticeMs: noticeMs(view),
       survivors: active.filter(({ ID }) => ID !== deadId),
       setOf: (name) => setByData.get(`${deadId} ${name}`),
       copyOf,
@@ -127,10 +123,4 @@ function managersAfterDeath(
     if (managers.length === 1 && managers[0]!.ID === deadId) return "only-manager";
     return managers.length === 2 && left === 1 ? "one-of-two" : "no-majority";
   };
-}
-
-function noticeMs(view: View): number {
-  const periodNs = clusterOf(view)?.Spec.Dispatcher?.HeartbeatPeriod ||
-    CLUSTER_DEFAULTS.heartbeatPeriodNs;
-  return MISSED_HEARTBEATS * periodNs / NS_PER_MS;
 }

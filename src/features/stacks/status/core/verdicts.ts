@@ -3,15 +3,16 @@ import { standbyState } from "@/src/core/data/standby/standby_state.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
 import { isNodeLoss, nodesOf } from "@/src/core/problems/absent_nodes.ts";
 import { hasOutage } from "@/src/model/app_words.ts";
-import type { AppVerdict, NextStep } from "@/src/model/app_verdict.ts";
+import type { AppVerdict } from "@/src/model/app_verdict.ts";
 import { dataTitle } from "@/src/model/data/data_title.ts";
 import { dataNames } from "@/src/model/data/task_data.ts";
 import { proxyOf } from "@/src/model/domains/web_ports.ts";
-import type { Problem } from "@/src/model/problem.ts";
+import { action, type Problem } from "@/src/model/problem.ts";
 import { isRunning } from "@/src/model/services/service_status.ts";
+import type { ReadyStandby } from "@/src/model/stacks/standby_state.ts";
+import { takeoverText } from "@/src/model/stacks/standby_words.ts";
 import type { View } from "@/src/model/view.ts";
 import { appAddress } from "@/src/features/floating/model/app_address.ts";
-import { currentDeployment } from "../../versions/model/stack_lookups.ts";
 import { stateOfApp } from "./app_state.ts";
 import { type App, listApps, serviceName } from "./apps.ts";
 import { START_WITHOUT_LEADER } from "@/src/model/cluster/tolerance.ts";
@@ -55,7 +56,6 @@ function verdictOf(evidence: Evidence, app: App): AppVerdict {
   const problems = [...causes, ...own];
   const Address = problems.length > 0 && appAddress(view, app.services);
   const Rollout = rolloutOf(app);
-  const Next = problems[0] && nextStep(evidence, app, state.State, problems[0]);
   return {
     Name: app.name,
     Kind: app.kind,
@@ -63,7 +63,7 @@ function verdictOf(evidence: Evidence, app: App): AppVerdict {
     ...(Address && { Address }),
     ...(Rollout && { Rollout }),
     Problems: problems.map(({ Kind, Subject }) => ({ Kind, Subject })),
-    ...(Next && { Next }),
+    ...(problems[0] && nextOf(evidence, app, state.State, problems[0])),
   };
 }
 
@@ -120,40 +120,33 @@ function rolloutOf({ services }: App): AppVerdict["Rollout"] {
   return states.includes("updating") ? "updating" : undefined;
 }
 
-/** A step for the whole app is better than the problem's own, which is for one service or machine. */
-function nextStep(
+/** The app's standby, if it is ready and the app's machine is down. */
+function standbyAfterLoss({ view, nowMs }: Evidence, app: App): ReadyStandby | undefined {
+  const standby = app.kind === "stack" ? standbyState(view, app.name, nowMs) : undefined;
+  return standby?.State === "ready" && standby.Loss ? standby : undefined;
+}
+
+/** What comes next. A standby is better than the step of the problem, which is about the machine. */
+function nextOf(
   evidence: Evidence,
   app: App,
   state: AppVerdict["State"],
   problem: Problem,
-): NextStep | undefined {
-  if (problem.Kind === "quorum-lost" && state !== "unknown") return START_WITHOUT_LEADER;
-  if (app.kind !== "stack") return problem.Next;
-  if (problem.Kind === "node-down") {
-    return standbyStep(evidence, app, problem.Subject) ?? problem.Next;
-  }
-  if (problem.Kind !== "update-paused") return problem.Next;
-  if (!isBrokenByDeployment(evidence.view, app, problem.Subject)) return problem.Next;
-  const Command = `fleet stack rollback ${shellWord(app.name)}`;
-  return { Aim: "To go back to the version before", Command };
-}
-
-/** A rollback of only this service would leave the app's file broken. */
-function isBrokenByDeployment(view: View, app: App, service: string): boolean {
-  const deployment = currentDeployment(view, app.name);
-  if (deployment?.Result !== "failed") return false;
-  return view.byName("service", service)?.UpdateStatus?.State === "paused" &&
-    deployment.Services.some(({ Name, Changed }) => Changed && Name === service);
-}
-
-function standbyStep({ view, nowMs }: Evidence, app: App, lost: string): NextStep | undefined {
-  const standby = standbyState(view, app.name, nowMs);
-  if (standby.State !== "ready") return undefined;
+): Pick<AppVerdict, "Next" | "Takeover"> {
+  if (problem.Kind === "quorum-lost" && state !== "unknown") return { Next: START_WITHOUT_LEADER };
+  const standby = problem.Kind === "node-down" && standbyAfterLoss(evidence, app);
+  if (!standby) return problem.Next ? { Next: problem.Next } : {};
   const name = shellWord(app.name);
   if (standby.Failover.Kind === "automatic") {
-    const Aim = `It is about to start from its standby on ${standby.Node}. To watch that`;
-    return { Aim, Command: `fleet status ${name}` };
+    const Takeover = takeoverText(app.name, standby);
+    const Next = { Aim: `It ${Takeover}. To watch that`, Command: `fleet status ${name}` };
+    return { Next, Takeover };
   }
-  const Aim = `If ${lost} stays off, start the app from its standby on ${standby.Node}`;
-  return { Aim, Command: `fleet stack failover ${name}` };
+  return {
+    Next: {
+      Aim: `If ${problem.Subject} stays off, start the app from its standby on ${standby.Node}`,
+      Command: `fleet stack failover ${name}`,
+      Actions: [action("Fail over…", `#/stack/${app.name}/failover`)],
+    },
+  };
 }

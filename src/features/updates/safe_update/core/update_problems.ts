@@ -3,7 +3,8 @@
  * that is stuck, an update that has failed, and an update whose checkpoint lacked some data.
  */
 import { withCause } from "@/src/base/errors.ts";
-import type { Action, Problem } from "@/src/model/problem.ts";
+import type { Action } from "@/src/model/app_verdict.ts";
+import type { Problem } from "@/src/model/problem.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import type { View } from "@/src/model/view.ts";
 import { takenDownMs, versionInUse } from "@/src/features/stacks/versions/model/stack_lookups.ts";

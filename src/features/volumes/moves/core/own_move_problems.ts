@@ -6,8 +6,10 @@ import { withCause } from "@/src/base/errors.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
 import {
   type AwayFromHome,
+  homecomingActions,
   homecomingText,
   homeStateOf,
+  moveAction,
   moveCommand,
 } from "@/src/core/scheduler/homecoming.ts";
 import { compareText } from "@/src/base/compare_text.ts";
@@ -31,7 +33,7 @@ export function* ownMoveProblems(view: View, nowMs: number): Iterable<Problem> {
     if (stuck?.Cause === "drain") yield stuckDrainProblem(app, stuck);
     const state = homeStateOf(view, app);
     if (state.kind !== "away" || servicesOfProject(view, app).length === 0) continue;
-    if (stuck?.Cause === "return") yield stuckReturnProblem(app, state, stuck);
+    if (stuck?.Cause === "return") yield stuckReturnProblem(view, app, state, stuck);
     else yield* withFailover(awayProblem(view, app, state, nowMs), state, failovers.get(app)?.loss);
   }
   for (const task of view.all("task")) {
@@ -68,6 +70,7 @@ function* leftBehind(view: View, task: Task): Iterable<Problem> {
     Sentence: `${service} still runs on ${oldNode}, because it did not start on ${nodeName(node)}` +
       (lastTry ? `: ${lastTry.Status.Err}` : ""),
     WayOut: `to try again: ${moveCommand(app, nodeName(node))}`,
+    Actions: [moveAction("Try again…", app, node.ID)],
   };
 }
 
@@ -75,7 +78,12 @@ const about = (app: string) => ({ Subject: `stack ${app}`, Page: `#/stack/${app}
 
 function awayProblem(view: View, app: string, state: AwayFromHome, nowMs: number): Problem {
   const { runsOn, home, homecoming } = state;
-  const common = { ...about(app), Kind: "app-away", Title: "An app is away from its home" };
+  const common = {
+    ...about(app),
+    Kind: "app-away",
+    Title: "An app is away from its home",
+    Actions: homecomingActions(view, app, state),
+  };
   const where = `it runs on ${runsOn.name}, away from its home ${home.name}`;
   const goHome = moveCommand(app, home.name);
   const stay = `to make ${runsOn.name} its home: ${moveCommand(app, runsOn.name)}`;
@@ -129,7 +137,12 @@ function hasOldData(view: View, app: string, homeId: string): boolean {
 const whatFollows = (stuck: StuckMove): string =>
   isGivenUp(stuck) ? "fleet does not try again" : "fleet tries again";
 
-function stuckReturnProblem(app: string, state: AwayFromHome, stuck: StuckMove): Problem {
+function stuckReturnProblem(
+  view: View,
+  app: string,
+  state: AwayFromHome,
+  stuck: StuckMove,
+): Problem {
   const { runsOn, home } = state;
   return {
     ...about(app),
@@ -141,6 +154,7 @@ function stuckReturnProblem(app: string, state: AwayFromHome, stuck: StuckMove):
       stuck.Problem,
     ),
     WayOut: `${whatFollows(stuck)}; to try it now: ${moveCommand(app, home.name)}`,
+    Actions: homecomingActions(view, app, state),
   };
 }
 

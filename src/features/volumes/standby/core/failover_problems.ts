@@ -1,11 +1,15 @@
 /** Tells people about a failover that has worked: once for each app, however much data it has. */
 import { shellWord } from "@/src/base/shell_words.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+import type { ControlArgs } from "@/src/core/control/methods.ts";
 import { STACK_LABEL } from "@/src/core/data/location/task_data.ts";
 import { dataFlaw } from "@/src/core/data/waits/data_flaws.ts";
 import { homecomingText, homeStateOf } from "@/src/core/scheduler/homecoming.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
+import type { VolumePlace } from "@/src/model/data/volume.ts";
 import { timeMs } from "@/src/model/meta.ts";
-import type { Problem } from "@/src/model/problem.ts";
+import { action, type Problem } from "@/src/model/problem.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
 import type { View } from "@/src/model/view.ts";
 import { tasksWith } from "../../inventory/core/volume_users.ts";
 
@@ -28,11 +32,11 @@ export function recentFailovers(view: View, nowMs: number): Map<string, RecentFa
   const byApp = new Map<string, RecentFailover>();
   for (const { ID: name, Places } of view.all("volume")) {
     for (const { NodeID: nodeId, FromCopy } of Places) {
-      if (!FromCopy || nowMs - timeMs(FromCopy.LostAt ?? FromCopy.At) > COPY_WARNING_MS) continue;
+      if (!FromCopy || FromCopy.IsSeen) continue;
+      if (nowMs - timeMs(FromCopy.LostAt ?? FromCopy.At) > COPY_WARNING_MS) continue;
       for (const task of tasksWith(view, nodeId, name)) {
         const flaw = dataFlaw(view, task);
-        const spec = view.get("service", task.ServiceID ?? "")?.Spec;
-        const app = spec?.Labels?.[STACK_LABEL] || spec?.Name || name;
+        const app = appOf(view, task) ?? name;
         const known = byApp.get(app);
         if (!flaw?.isCopy || (known && known.copyAt <= FromCopy.At)) continue;
         byApp.set(app, { app, name, copyAt: FromCopy.At, to: FromCopy.To, loss: flaw.Problem });
@@ -40,6 +44,29 @@ export function recentFailovers(view: View, nowMs: number): Map<string, RecentFa
     }
   }
   return byApp;
+}
+
+function appOf(view: View, { ServiceID = "" }: Task): string | undefined {
+  const spec = view.get("service", ServiceID)?.Spec;
+  return spec?.Labels?.[STACK_LABEL] || spec?.Name;
+}
+
+/** Ends the notice of an app's failover. Its data, and the old data on the lost node, stay. */
+export function dismissFailover(
+  { tx }: ControlContext,
+  { name }: ControlArgs<"failover.dismiss">,
+): null {
+  for (const volume of [...tx.all("volume")]) {
+    const isOfApp = ({ NodeID }: VolumePlace) =>
+      tasksWith(tx, NodeID, volume.ID).some((task) => appOf(tx, task) === name);
+    const told = volume.Places.filter((place) => place.FromCopy && isOfApp(place));
+    if (told.length === 0) continue;
+    const Places = volume.Places.map((place) =>
+      told.includes(place) ? { ...place, FromCopy: { ...place.FromCopy!, IsSeen: true } } : place
+    );
+    tx.update("volume", { ...volume, Places });
+  }
+  return null;
 }
 
 /** Once an app's home is back, the problem `app-away` takes over, because a person can act. */
@@ -62,6 +89,7 @@ export function failoverProblems(view: View, nowMs: number): Problem[] {
       Plain: `the failover${toNode} has worked: ${loss}`,
       WayOut: state.kind === "away" ? homecomingText(app, state, nowMs) : Command,
       Next: { Aim: "To see where it runs and how it comes home", Command },
+      Actions: [action("Dismiss…", `#/stacks/dismiss/${app}`)],
     };
   });
 }
