@@ -25,7 +25,7 @@ import { engineCall } from "./engine.ts";
 import { isPortTaken, waitForPorts } from "./host_ports.ts";
 import { hasEnded, healthOf, type Inspection } from "./inspection.ts";
 import { TaskContainer } from "./task_container.ts";
-import { checkBirths } from "./volume_check.ts";
+import { checkBirths, checkOwnPaths } from "./volume_check.ts";
 import { addBar, isBarred, liftBar, takesBar } from "./start_bar.ts";
 import { barsStarts, holdsStops } from "../../model/containers/engine_stop.ts";
 
@@ -110,6 +110,7 @@ export class ContainerController implements Controller {
   }
 
   async #launch(found: Inspection | undefined, signal: AbortSignal): Promise<void> {
+    await checkOwnPaths(this.#task);
     if (found && isBarred(found)) await this.allowStart(signal, true);
     const { aliases, names, untilClosed } = this.#parts;
     await untilClosed?.(this.#task, signal).catch((error: unknown) => {

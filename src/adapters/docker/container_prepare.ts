@@ -15,7 +15,7 @@ import { withOwners } from "./joined_containers.ts";
 import { inPlace } from "./relabel.ts";
 import { freeName } from "./taken_name.ts";
 import type { TaskContainer } from "./task_container.ts";
-import { checkVolumes, type WantedMount } from "./volume_check.ts";
+import { checkOwnPaths, checkVolumes, type WantedMount } from "./volume_check.ts";
 import { hasOtherFiles } from "./original_mounts.ts";
 import { removeContainer } from "./container_stop.ts";
 import { originalsOn } from "../../model/project_files/originals.ts";
@@ -41,6 +41,7 @@ export async function createContainer(
   const networks = await parts.networks(task, signal);
   await container.talk(() => checkFirstPorts(engine, task, signal));
   const node = parts.node();
+  await checkOwnPaths(task);
   const files = await parts.prepareFiles(task, node);
   const several = await container.talk(() => takesAllNetworks(engine));
   const plain = containerRequest(task, node, files, networks, several);

@@ -1,3 +1,6 @@
+import { dirname } from "node:path";
+import { cleanPath, isInside } from "../../model/data/data_names.ts";
+import { folderOfClone, isOfClone } from "../../model/stacks/clone.ts";
 import { PLAIN_VOLUMES_LABEL, plainVolumes } from "../../model/data/plain_volumes.ts";
 import { optionHoldsValue } from "../../model/access/spec_values.ts";
 import type { Task } from "../../model/tasks/task.ts";
@@ -56,6 +59,12 @@ export async function checkVolumes(
         `volume ${name} on node ${hostname} has a driver or options, which only administrators may use: give the volume a new name, or ask for "fleet service update --label-rm ${PLAIN_VOLUMES_LABEL} ${service}"`,
       );
     }
+    const isOwnOfClone = isOfClone(task.Spec) && !wanted;
+    if (volume && isOwnOfClone && !isPlain(volume.Driver, volume.Options)) {
+      throw new Error(
+        `volume ${name} on node ${hostname} has a driver or options, so it can lead out of the clone: give the volume a new name`,
+      );
+    }
     const project = volume?.Labels?.[PROJECT_LABEL];
     if (mustBePlain && project && project !== stackOf(task.ServiceAnnotations)) {
       throw new Error(
@@ -68,6 +77,30 @@ export async function checkVolumes(
       `volume ${name} on node ${hostname} was made with other options (${difference}): give the volume a new name, or scale ${service} to 0, run "docker volume rm ${name}" on ${hostname} and deploy again`,
     );
   }
+}
+
+/**
+ * The engine follows links in the path of a bind mount. A clone's copy has the original's links, and
+ * these can lead to the original's data.
+ * @throws Error if one of a clone's own paths leads out of its folder
+ */
+export async function checkOwnPaths(
+  task: Task,
+  folder: string = folderOfClone(stackOf(task.ServiceAnnotations) ?? ""),
+): Promise<void> {
+  if (!isOfClone(task.Spec)) return;
+  for (const { Type = "bind", Source = "" } of task.Spec.ContainerSpec?.Mounts ?? []) {
+    if (Type !== "bind" || !await leadsOutOf(folder, cleanPath(Source))) continue;
+    throw new Error(`${Source} is behind a link that leads out of the clone: remove that link`);
+  }
+}
+
+/** The engine creates what is missing, so the nearest part of the path that exists decides. */
+async function leadsOutOf(folder: string, path: string): Promise<boolean> {
+  if (!isInside(path, folder)) return false;
+  if (!await Deno.lstat(path).catch(() => undefined)) return leadsOutOf(folder, dirname(path));
+  const real = await Deno.realPath(path).catch(() => "");
+  return !isInside(`${real}/`, await Deno.realPath(folder));
 }
 
 /** @throws Error if a folder is not the one that was born at its time in `births` */

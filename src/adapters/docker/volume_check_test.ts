@@ -1,7 +1,7 @@
 import { rejects } from "node:assert/strict";
 import type { Task } from "../../model/tasks/task.ts";
 import type { EngineApi } from "./engine.ts";
-import { checkVolumes, type WantedMount } from "./volume_check.ts";
+import { checkOwnPaths, checkVolumes, type WantedMount } from "./volume_check.ts";
 
 const STACK = { "com.docker.stack.namespace": "shop" };
 
@@ -55,4 +55,28 @@ Deno.test("the refusal of other options shows only the values that everybody may
     check({ DriverConfig: { Options: wanted } }, { Driver: "local", Options }),
     /other options \(device=\/\/nas\/old, not device=\/\/nas\/new; another value of o\): /,
   );
+});
+
+Deno.test("no link leads a clone's mount out of its folder", async () => {
+  const root = await Deno.makeTempDir();
+  try {
+    const folder = `${root}/clone`;
+    await Deno.mkdir(`${folder}/data`, { recursive: true });
+    await Deno.mkdir(`${root}/live`);
+    const links = { inner: "data", outer: `${root}/live`, broken: `${root}/later` };
+    for (const [name, target] of Object.entries(links)) {
+      await Deno.symlink(target, `${folder}/${name}`);
+    }
+    const check = (path: string) => {
+      const Mounts = [{ Source: `${folder}/${path}` }];
+      const ContainerSpec = { Labels: { "io.fleet.clone": "sealed" }, Mounts };
+      return checkOwnPaths({ Spec: { ContainerSpec } } as unknown as Task, folder);
+    };
+    for (const path of ["data", "inner", "inner/new", "new/deep"]) await check(path);
+    for (const path of ["outer", "outer/new", "broken"]) {
+      await rejects(check(path), /leads out of the clone/);
+    }
+  } finally {
+    await Deno.remove(root, { recursive: true });
+  }
 });

@@ -9,7 +9,7 @@ import type { View } from "@/src/model/view.ts";
 import type { Cause, News } from "../channel.model.ts";
 import { alertOf } from "./alert.ts";
 import { shortened } from "./message.ts";
-import { cloneOf, folderOfClone, hostOfClone } from "@/src/model/stacks/clone.ts";
+import { cloneOf, folderOfClone, hostOfClone, isOfClone } from "@/src/model/stacks/clone.ts";
 
 const MAX_NAME_CHARS = 150;
 const MAX_SENTENCE_CHARS = 500;
@@ -49,13 +49,16 @@ export const isCrash = ({ Kind }: Cause): boolean => Kind === "tasks-fail";
 
 /** Whether the subject is a clone, or one of its services, volumes, folders or domains. */
 function isOfAnyClone(view: View, { Subject }: Problem): boolean {
-  return [...view.all("stack")].some(({ ID, Clone }) => {
-    if (!Clone) return false;
-    const service = view.byName("service", Subject);
-    if (service) return service.Spec.Labels?.[STACK_LABEL] === ID;
-    const starts = [`volume ${ID}_`, `${folderOfClone(ID)}/`, `domain ${hostOfClone(ID)}`];
-    return Subject === `stack ${ID}` || starts.some((start) => Subject.startsWith(start));
-  });
+  const service = view.byName("service", Subject);
+  if (service) return isOfClone(service.Spec.TaskTemplate);
+  if (Subject.startsWith("stack ")) return !!cloneOf(view, Subject.slice("stack ".length));
+  const stacks = [...view.all("service")].filter(({ Spec }) => isOfClone(Spec.TaskTemplate))
+    .map(({ Spec }) => Spec.Labels?.[STACK_LABEL] ?? "");
+  return stacks
+    .flatMap((
+      name,
+    ) => [`volume ${name}_`, `${folderOfClone(name)}/`, `domain ${hostOfClone(name)}`])
+    .some((start) => Subject.startsWith(start));
 }
 
 export function findCauses(
