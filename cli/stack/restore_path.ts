@@ -5,6 +5,7 @@ import type {
   BackupListing,
   PathRestoreAnswer,
 } from "@/src/features/backups/files/model/backup_files.ts";
+import { shellWord } from "@/src/base/shell_words.ts";
 import { filesText, resultLines } from "@/src/features/backups/files/model/put_words.ts";
 import { confirm } from "../confirm.ts";
 import { checkNameIsFree, downloading, targetFolder } from "../download.ts";
@@ -81,6 +82,13 @@ async function restorePath(
   const answer = await client.post<PathRestoreAnswer>(`${stackPath(stack)}/restore-path`, { body });
   for (const warning of answer.Warnings ?? []) context.warn(printableLine(`warning: ${warning}`));
   for (const line of resultLines(answer, DryRun)) print(printableLine(line));
+  if (answer.KeptID) {
+    print(
+      printableLine(
+        `To bring the former files back: fleet volume restore ${shellWord(answer.KeptID)}`,
+      ),
+    );
+  }
 }
 
 /** Saves the path in a folder of this machine. A file comes with SQLite's files of it. */

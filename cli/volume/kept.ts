@@ -1,14 +1,16 @@
-/** The parts of `fleet volume restore` that only kept trees have: `--to`, and the move back. */
+/** The parts of `fleet volume restore` that only kept trees have: `--to`, and two ways back. */
 import { factsOf, FleetError, kindOf, withCause } from "@/src/base/errors.ts";
 import { printableLine } from "@/src/base/printable.ts";
 import { segment } from "@/src/client/query.ts";
-import { filesText } from "@/src/features/backups/files/model/put_words.ts";
+import type { PutAnswer } from "@/src/features/backups/files/model/backup_files.ts";
+import { filesText, resultLines } from "@/src/features/backups/files/model/put_words.ts";
 import {
   chooseHolder,
   KEPT_ID,
   type KeptTree,
   type MoveBack,
   moveBackText,
+  type PutBack,
 } from "@/src/features/volumes/kept/kept_tree.model.ts";
 import { confirm } from "../confirm.ts";
 import { checkNameIsFree, downloading, targetFolder } from "../download.ts";
@@ -94,4 +96,18 @@ export async function moveBack(
   const before = await tasksBefore(context);
   await moveTo(context, { name: Names[0]!, from, to });
   return await untilRunningAgain(context, before, Names, "the data is restored") ? 0 : 1;
+}
+
+/** Brings back the single files that a restore of a path has replaced. Returns the exit code. */
+export async function putBack(
+  { client, env, print }: VerbContext,
+  { ID, NodeID }: PutBack,
+  { dryRun = false, yes }: Partial<Record<"dryRun" | "yes", boolean | undefined>>,
+): Promise<number> {
+  const question = `Put the files of ${ID} back, and set aside the files that they replace?`;
+  if (!dryRun) await confirm(env, printableLine(question), yes);
+  const body = { Node: NodeID, DryRun: dryRun };
+  const answer = await client.post<PutAnswer>(`/fleet/volumes/${segment(ID)}/put-back`, { body });
+  for (const line of resultLines(answer, dryRun)) print(printableLine(line));
+  return 0;
 }

@@ -13,8 +13,8 @@ import { OVERWRITE, overwriteConsent } from "./overwrite.ts";
 import { overlaps } from "@/src/model/data/task_data.ts";
 import type { RestoreToUndo } from "@/src/features/backups/records/model/former_state.ts";
 import { unrestoredText } from "@/src/features/backups/records/model/unrestored.ts";
-import type { MoveBack } from "@/src/features/volumes/kept/kept_tree.model.ts";
-import { moveBack, needsKeptId, saveTrees } from "./kept.ts";
+import type { MoveBack, PutBack } from "@/src/features/volumes/kept/kept_tree.model.ts";
+import { moveBack, needsKeptId, putBack, saveTrees } from "./kept.ts";
 import { undoRestore } from "../stack/undo_restore.ts";
 
 const MAX_NAMED_SLOTS = 4;
@@ -35,6 +35,7 @@ interface Plan {
   readonly Finished?: readonly string[];
   readonly Undo?: RestoreToUndo;
   readonly MoveBack?: MoveBack;
+  readonly PutBack?: PutBack;
 }
 
 export const verb = defineVerb({
@@ -87,6 +88,7 @@ export const verb = defineVerb({
     const { Restores, Problems, Finished = [], Undo } = plan;
     if (Undo) return await undoRestore(context, Undo, flags);
     if (plan.MoveBack) return await moveBack(context, plan.MoveBack, flags);
+    if (plan.PutBack) return await putBack(context, plan.PutBack, flags);
     if (Restores.length + Problems.length + Finished.length === 0) {
       throw new FleetError("not-found", "the repository has no backups of volumes");
     }

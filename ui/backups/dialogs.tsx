@@ -9,7 +9,11 @@ import {
   NO_RULES_TEXT,
 } from "@/src/features/backups/schedules/keep_words.model.ts";
 import type { PlannedRestore } from "@/src/features/backups/records/model/snapshot.ts";
-import { type MoveBack, moveBackText } from "@/src/features/volumes/kept/kept_tree.model.ts";
+import {
+  type MoveBack,
+  moveBackText,
+  type PutBack,
+} from "@/src/features/volumes/kept/kept_tree.model.ts";
 import { NEVER } from "@/src/features/backups/records/model/stack_backup.ts";
 import { getJson, send } from "../api.ts";
 import { dateTime } from "../format.ts";
@@ -18,6 +22,7 @@ import { Dialog, Warnings, WhenLoaded } from "../parts/basics.tsx";
 import { Field, useForm } from "../parts/field.tsx";
 import { SET_ASIDE, useOverwrite } from "./overwrite.tsx";
 import { volumePath } from "./paths.ts";
+import { BringFilesBack } from "./put_back.tsx";
 
 interface Props {
   readonly name: string;
@@ -123,6 +128,7 @@ export function PlanBackups(
 
 interface Plan {
   readonly MoveBack?: MoveBack;
+  readonly PutBack?: PutBack;
   readonly Restores: readonly PlannedRestore[];
   readonly Problems: readonly string[];
 }
@@ -159,6 +165,9 @@ export function Restore(
   };
   if (loaded.kind === "there" && loaded.value.MoveBack) {
     return <BringBack name={name} move={loaded.value.MoveBack} onClose={onClose} />;
+  }
+  if (loaded.kind === "there" && loaded.value.PutBack) {
+    return <BringFilesBack tree={loaded.value.PutBack} onClose={onClose} />;
   }
   return (
     <Dialog

@@ -39,7 +39,13 @@ Deno.test("the data that one operation has set aside is one set, and the newest 
     "db@2026-01-02T03:00:00.000Z",
     "gone@2026-01-01T03:00:00.100Z",
   ];
-  const common = { Node: "h1", NodeID: "h1", Reason: "moved", IsUnique: false } as const;
+  const common = {
+    Node: "h1",
+    NodeID: "h1",
+    Reason: "moved",
+    IsUnique: false,
+    CanComeBack: true,
+  } as const;
   const Kept = ids.map((ID) => ({ ...common, ID, Name: ID.slice(0, ID.lastIndexOf("@")) }));
   const { ofApps, rest } = sorted({ Kept });
   const sets = ofApps[0]!.kept.map(({ parts }) => parts.map(({ ID }) => ids.indexOf(ID)));

@@ -165,7 +165,7 @@ function KeptRow({ part }: { part: KeptTree }) {
       </td>
       <td class="reason">
         {keptText(part)}
-        {part.IsPartial && part.Reason !== "unfinished" && (
+        {!part.CanComeBack && part.Reason !== "unfinished" && (
           <div>
             To get the files:{" "}
             <code>
@@ -177,7 +177,7 @@ function KeptRow({ part }: { part: KeptTree }) {
         {LastBecause && <div class="wrong">{LastBecause}</div>}
       </td>
       <td class="actions">
-        {isOperator() && !part.IsPartial && (
+        {isOperator() && part.CanComeBack && (
           <button
             type="button"
             onClick={() => showPage(`${DATA_PAGE}/back/${Node}/${encodeURIComponent(ID)}`)}

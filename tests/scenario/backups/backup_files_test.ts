@@ -1,6 +1,7 @@
 /** Single files of a backup: the real routes, with fake nodes. */
 import assert from "node:assert/strict";
 import type { OlderFile } from "@/src/features/backups/files/model/backup_files.ts";
+import type { KeptTree } from "@/src/features/volumes/kept/kept_tree.model.ts";
 import type { Person } from "@/src/model/access/person.ts";
 import { SHOP, shopFile, stackDataWorld } from "../volumes/stack_data_world.ts";
 import { FORMAT } from "@/src/model/upgrade/format.ts";
@@ -152,4 +153,32 @@ Deno.test("a node of another version holds up only the files that go to it", asy
     world.put(),
     /node h2 has a version of fleet that is too old/,
   );
+});
+
+Deno.test("the files that a put has replaced come back while their data is on that node", async () => {
+  using world = await backedUpShop();
+  const time = "2026-01-01T00:00:00.000Z";
+  const files = { time, reason: "replaced", isPartial: true };
+  const Trees = [{ ...files, name: "shop_media", putBy: "shop" }, { ...files, name: "shop_files" }];
+  world.answers.set("kept-trees", () => ({ Trees }));
+  world.answers.set("volume-sizes", () => ({ Volumes: [] }));
+  world.answers.set("kept-put", () => COUNTS);
+  const ID = `shop_media@${time}`;
+  const { Kept } = await world.ask<{ Kept: KeptTree[] }>("/fleet/volumes");
+  const offered = Kept.filter(({ CanComeBack }) => CanComeBack);
+  assert.deepEqual(offered.map(({ ID, Node }) => [ID, Node]), [[ID, "h2"]]);
+
+  const query = new URLSearchParams({ volumes: JSON.stringify([ID]), node: "h2" });
+  const { PutBack } = await world.ask(`/fleet/repository/restore-plan?${query}`);
+  assert.deepEqual(PutBack, { ID, NodeID: "node2" });
+  const putBack = (id: string, Node: string) =>
+    world.ask(`/fleet/volumes/${id}/put-back`, { Node });
+  assert.deepEqual(await putBack(ID, "h2"), { ...COUNTS, Path: ID, Node: "h2" });
+  await assert.rejects(putBack(ID, "h3"), /shop_media is no longer in use on h3: add --to/);
+  await assert.rejects(putBack(`shop_files@${time}`, "h2"), /has no single files/);
+  const release = world.hold("h2 backup-save");
+  await world.ask(`${SHOP}/backup`, {});
+  await assert.rejects(putBack(ID, "h2"), /backup|backed up/);
+  await release();
+  assert.deepEqual(world.seen.filter((step) => step.endsWith("kept-put")), ["h2 kept-put"]);
 });

@@ -14,10 +14,11 @@ import { pathOfPart, savedName } from "./core/backup_paths.ts";
 import { FILE_CALLS } from "./model/file_calls.ts";
 import { findPath, type FoundPath, isBelow, type PathRequest } from "./handlers/find_path.ts";
 import { olderFiles } from "./handlers/older_files.ts";
-import { putPath } from "./handlers/put_path.ts";
-import { stackIn } from "@/src/api/routes/lookup.ts";
+import { putKeptFiles, putPath } from "./handlers/put_path.ts";
+import { lookUp, stackIn } from "@/src/api/routes/lookup.ts";
 
 const PathRestoreBody = obj({ Path: str, Backup: opt(str), DryRun: opt(bool) });
+const PutBackBody = obj({ Node: str, DryRun: opt(bool) });
 
 function requestOf(
   c: Context,
@@ -153,4 +154,17 @@ export const fileRoutes: readonly Route[] = [
       return c.json(await putPath(request, await findWhole(request), DryRun));
     },
   }),
+  route(
+    "POST /fleet/volumes/:id/put-back",
+    "Bring back the files that a restore of a path replaced",
+    {
+      dashboard: "operator",
+      body: [PutBackBody, "restore"],
+      async serve(c, { backend, body: { Node, DryRun = false } }) {
+        const { value: NodeID } = await backend.read((view) => lookUp(view, "node", Node).ID);
+        const tree = { ID: c.req.param("id"), NodeID };
+        return c.json(await putKeptFiles(backend, tree, DryRun, c.req.raw.signal));
+      },
+    },
+  ),
 ];

@@ -5,7 +5,7 @@ import type { NodeVolumes } from "@/src/features/volumes/node_volumes/node_volum
 import type { Restic } from "../repository/adapters/restic.ts";
 import type { RepositoryAccess } from "../repository/model/backup_repository.ts";
 import { ArrivingOrders } from "../restore/adapters/arriving_orders.ts";
-import { putProject, putSaved } from "./adapters/put_sources.ts";
+import { putKept, putProject, putSaved } from "./adapters/put_sources.ts";
 import { firstWithPath, listSaved, savedArchive } from "./adapters/saved_files.ts";
 import { olderVersions } from "./adapters/saved_versions.ts";
 import { FILE_CALLS } from "./model/file_calls.ts";
@@ -32,6 +32,10 @@ export function fileCalls({ volumes, restic, checkMounted, mayWriteProjectTo }: 
     "backup-put": async (request, { signal }) => {
       await checkMounted(request.name, signal);
       return await putSaved(volumes, restic(request.access), request, signal);
+    },
+    "kept-put": async (request, { signal }) => {
+      await checkMounted(request.name, signal);
+      return await putKept(volumes, request, signal);
     },
     "project-put": async (request, { signal }) => {
       const order = orders.add(request);

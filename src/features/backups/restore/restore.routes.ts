@@ -49,7 +49,7 @@ export const restoreRoutes: readonly Route[] = [
       const target = await nodeIdOf(backend, query.node || undefined);
       const request = { names, snapshotPrefix: query.snapshot ?? "", ...target };
       const plan = await planOf(backend, request, signal);
-      const { restores, problems, undo, moveBack, finished = [] } = plan;
+      const { restores, problems, undo, moveBack, putBack, finished = [] } = plan;
       // The nodes check that they have room for the data.
       const checked = await withRoom(backend, restores, signal);
       return c.json({
@@ -60,6 +60,7 @@ export const restoreRoutes: readonly Route[] = [
         ],
         ...(undo && { Undo: undo }),
         ...(moveBack && { MoveBack: moveBack }),
+        ...(putBack && { PutBack: putBack }),
         ...(finished.length > 0 && { Finished: finished }),
       });
     },

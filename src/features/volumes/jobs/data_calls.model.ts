@@ -58,6 +58,8 @@ const NodeTree = obj({
   reason: oneOf(["moved", "replaced", "checkpoint", "previous", "copy", "unfinished"]),
   until: opt(str),
   isPartial: opt(bool),
+  /** Set if a restore of a path has replaced these files: the stack of that restore. */
+  putBy: opt(str),
   bytes: opt(int),
   sharedBytes: opt(int),
   /** The time of its last write, if that can be long before `time`. */

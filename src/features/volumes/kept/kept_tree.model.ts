@@ -25,8 +25,10 @@ export interface KeptTree {
   readonly Until?: string | undefined;
   /** Whether it may have writes that exist nowhere else. */
   readonly IsUnique: boolean;
-  /** Set if it has only some of the files, and so cannot be restored in place. */
+  /** Set if it has only some of the files, and so cannot replace the data. */
   readonly IsPartial?: boolean | undefined;
+  /** Whether `fleet volume restore ID` can bring it back to its place. */
+  readonly CanComeBack: boolean;
   /** The kind of running work that may need the tree, such as `move` or `restore`. */
   readonly NeededBy?: string | undefined;
   /** Why it may be the only copy of a service's data. */
@@ -39,6 +41,12 @@ export interface MoveBack {
   readonly Names: readonly string[];
   readonly From: string;
   readonly To: string;
+}
+
+/** The files that a restore of a path has replaced come back while the app runs. */
+export interface PutBack {
+  readonly ID: string;
+  readonly NodeID: string;
 }
 
 interface ReasonFacts {

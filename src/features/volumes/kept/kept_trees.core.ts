@@ -27,7 +27,7 @@ export function reportedTrees(
 ): KeptTree[] {
   const dueNames = dueCopies(view, nowMs).filter(({ to }) => to === nodeId)
     .flatMap(({ names }) => names);
-  return trees.map(({ name, time, reason, bytes, sharedBytes, until, isPartial }) => {
+  return trees.map(({ name, time, reason, bytes, sharedBytes, until, isPartial, putBy }) => {
     const common = commonFields(view, name, time, reason);
     // A standby copy that is due continues an unfinished transfer.
     const isContinued = reason === "unfinished" && dueNames.includes(name);
@@ -39,9 +39,18 @@ export function reportedTrees(
       SharedBytes: sharedBytes,
       Until: until,
       IsPartial: isPartial,
+      CanComeBack: !isPartial || (putBy !== undefined && !hasLeftNode(view, name, nodeId)),
       NeededBy: common.NeededBy ?? (isContinued ? "copy" : undefined),
     };
   });
+}
+
+/** Whether the data is lost, or in use on another node. A project's own files have no record. */
+export function hasLeftNode(view: View, name: string, nodeId: string): boolean {
+  const volume = view.get("volume", name);
+  if (!volume) return false;
+  const place = placeOn(volume, nodeId);
+  return !place || place.GoneAt !== undefined || isLeft(volume, nodeId);
 }
 
 /** The rows for the data that slots have left in its place, as after a failover. They lack sizes. */
@@ -71,6 +80,7 @@ function leftTree(view: View, volume: Volume, place: VolumePlace): KeptTree {
     ...common,
     Node: nameOfPlace(view, place),
     NodeID: place.NodeID,
+    CanComeBack: true,
     NeededBy: common.NeededBy ?? (isMounted ? "task" : undefined),
   };
 }

@@ -24,6 +24,7 @@ interface Pair {
   readonly fetched: OpenFolder | undefined;
   readonly present: OpenFolder;
   readonly names: readonly string[];
+  readonly outer?: Pair;
 }
 
 export class ChangeWriter {
@@ -55,7 +56,7 @@ export class ChangeWriter {
     using present = pair.present.ensure(name);
     const takesFacts = facts && fetched && (isMissing || role === "restored");
     if (takesFacts) present.takeFacts(facts, fetched);
-    await this.apply({ fetched, present, names: [...pair.names, name] }, changes);
+    await this.apply({ fetched, present, names: [...pair.names, name], outer: pair }, changes);
     // The new entries have changed the folder's time.
     if (takesFacts) present.mtime = facts.mtime;
     if (role === "surplus") pair.present.removeIfEmpty(name);
@@ -89,10 +90,11 @@ export class ChangeWriter {
   }
 
   /** Adds the present file to the set-aside ones, if there is one. Returns its {@link stampOf}. */
-  async #keep({ present, names }: Pair, name: string): Promise<string> {
+  async #keep(pair: Pair, name: string): Promise<string> {
+    const { present } = pair;
     const stamp = stampOf(present, name);
     if (!present.factsOf(name)) return stamp;
-    using aside = this.#asideFolder(names);
+    using aside = this.#asideFolder(pair);
     if (present.tryHardLink(name, aside)) return stamp;
     await copyEntry({ folder: present, name }, { folder: aside, name }, this.#options.signal);
     // On another disk, nothing else orders this write before the rename that ends the original.
@@ -100,12 +102,14 @@ export class ChangeWriter {
     return stamp;
   }
 
-  #asideFolder(names: readonly string[]): OpenFolder {
-    let folder = this.#options.openAside();
-    for (const name of names) {
-      using outer = folder;
-      folder = outer.ensure(name);
-    }
+  /** A new folder gets the owner and mode of its original, so that it can come back as it was. */
+  #asideFolder({ present, names, outer }: Pair): OpenFolder {
+    if (!outer) return this.#options.openAside();
+    using around = this.#asideFolder(outer);
+    const name = names.at(-1)!;
+    const isNew = !around.factsOf(name);
+    const folder = around.ensure(name);
+    if (isNew) folder.takeFacts(present.factsOf(".")!, present);
     return folder;
   }
 }

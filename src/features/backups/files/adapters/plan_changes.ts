@@ -46,8 +46,10 @@ interface Options {
   readonly stack: string;
   /** Whether a running container can write to the data. */
   readonly isInUse: boolean;
-  /** False for a project's files, of which a backup has no times. Their present folders stay as they are. */
+  /** False if the source has no times of its own. The present folders then stay as they are. */
   readonly hasTimes: boolean;
+  /** Whether the fetched folders lack files that belong to them. */
+  readonly isPartial: boolean;
   readonly openFiles: OpenForWriting;
   /** The paths in the data, such as `a/b.txt`, that running containers mount for writing. */
   readonly mounted: readonly string[];
@@ -142,8 +144,9 @@ export class ChangePlanner {
   async #wholeFolder(outer: Pair): Promise<Change[]> {
     const { fetched, present } = outer;
     // PostgreSQL marks its inner folders too, but they are only a part of the database.
-    const isTop = outer.database === "none" && isDatabaseFolder(fetched);
-    const isPart = outer.database === "none" && !isTop && isDatabaseFolder(present);
+    const isOutside = outer.database === "none";
+    const isTop = isOutside && !this.#options.isPartial && isDatabaseFolder(fetched);
+    const isPart = isOutside && !isTop && [present, fetched].some(isDatabaseFolder);
     const pair: Pair = isTop || isPart ? { ...outer, database: isTop ? "whole" : "part" } : outer;
     const surplus = pair.database === "whole" ? present?.names() ?? [] : [];
     return await this.#entries(pair, [...fetched?.names() ?? [], ...surplus].filter(isDataEntry));
@@ -225,7 +228,11 @@ export class ChangePlanner {
     outcome: "Added" | "Replaced" | "Removed",
     present: EntryFacts | undefined,
   ): Promise<void> {
-    const { stack, isInUse, openFiles, mounted } = this.#options;
+    const { stack, isInUse, isPartial, openFiles, mounted } = this.#options;
+    if (isPartial && await isPieceOfDatabase(pair, name)) {
+      const text = `${shown(pair, name)} is only a part of a database: add --to FOLDER`;
+      throw new FleetError("conflict", text);
+    }
     // A mount stays with the old file, so the container's later writes would be lost.
     if (present?.type === "file" && mounted.includes(shown(pair, name))) {
       throw inUse(`a running container mounts the file ${shown(pair, name)}`, stack);
@@ -244,6 +251,13 @@ export class ChangePlanner {
     return database !== "none" || await isDatabaseFile(fetched, name) ||
       await isDatabaseFile(present, name);
   }
+}
+
+/** Whether the file lies in a database's folder, or is a log whose database was not fetched. */
+async function isPieceOfDatabase(pair: Pair, name: string): Promise<boolean> {
+  if (pair.database !== "none") return !isSettingsFile(name);
+  const main = withoutLogEnding(name);
+  return !pair.fetched?.factsOf(main) && await isDatabaseFile(pair.present, main);
 }
 
 const inUse = (reason: string, stack: string): FleetError =>

@@ -43,7 +43,10 @@ export interface PutJob {
   readonly spared?: readonly string[] | undefined;
   /** The room that the fetched files take. */
   readonly bytes: number;
-  readonly hasTimes: boolean;
+  /** Whether the files are a project's own, and no data. */
+  readonly isProject: boolean;
+  /** Set if the files are those that an earlier put has replaced, without the others around them. */
+  readonly isPartial?: boolean;
   readonly isDryRun: boolean;
   /** Writes the files into a work folder. Returns the folder in it that stands for `root`. */
   fetch(work: string): Promise<string>;
@@ -113,7 +116,8 @@ async function merge(
   fetchedRoot: string,
   signal: AbortSignal,
 ): Promise<PutResult> {
-  const { stack, name, root, inner, hasTimes, spared = [] } = job;
+  const { stack, name, root, inner, isProject, isPartial = false, spared = [] } = job;
+  const hasTimes = !isProject && !isPartial;
   using fetched = OpenFolder.at(fetchedRoot);
   using present = OpenFolder.at(root);
   const isInUse = await job.isInUse();
@@ -124,6 +128,7 @@ async function merge(
     stack,
     isInUse,
     hasTimes,
+    isPartial,
     openFiles,
     mounted,
     spared,
@@ -136,12 +141,12 @@ async function merge(
     throw new FleetError("conflict", `${stack} has started during the restore: try again`);
   }
 
-  let asideTree: string | undefined;
+  let aside: { id: string; tree: string } | undefined;
   const draftName = basename(newWorkPath(dirname(root)));
   const writer = new ChangeWriter({
     openAside() {
-      asideTree ??= planChangedAside(ownFolder, name, parent);
-      return OpenFolder.at(asideTree);
+      aside ??= planChangedAside(ownFolder, { name, put: { stack, root, isProject } }, parent);
+      return OpenFolder.at(aside.tree);
     },
     draftName,
     onDraft: (folder) => noteWork(record, `${root}${folder}/${draftName}`),
@@ -151,5 +156,9 @@ async function merge(
   await writer.apply({ fetched, present, names: [] }, changes);
   if (inner === "" && hasTimes) present.takeFacts(rootFacts, fetched);
   await flush(root);
-  return { ...planner.counts, ...(asideTree && { AsideIn: asideTree }) };
+  return {
+    ...planner.counts,
+    ...(aside && { AsideIn: aside.tree, KeptID: aside.id }),
+    ...(isProject && planner.counts.Replaced > 0 && { NeedsDeployment: true }),
+  };
 }

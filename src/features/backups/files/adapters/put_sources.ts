@@ -1,6 +1,7 @@
 /**
- * Prepares the restore of a path on this node, for its two sources: a snapshot of a volume or
- * folder, and the project's own files. `put_files.ts` does the rest.
+ * Prepares the restore of a path on this node, for its three sources: a snapshot of a volume or
+ * folder, the project's own files, and the files that such a restore has replaced. `put_files.ts`
+ * does the rest.
  */
 import { basename, dirname } from "node:path";
 import { isSetIdForbidden, SET_ID_FORBIDDEN } from "@/src/adapters/host/set_id_bits.ts";
@@ -13,6 +14,10 @@ import {
   isDirectory,
   realPath,
 } from "@/src/features/volumes/disks/adapters/path_facts.ts";
+import { copyTree, sizeOf } from "@/src/features/volumes/disks/adapters/folders.ts";
+import type { LocalVolume } from "@/src/features/volumes/inventory/adapters/engine_volumes.ts";
+import { treeMissing } from "@/src/features/volumes/kept/adapters/kept_source.ts";
+import { checkAsideMounts, listAside } from "@/src/features/volumes/set_aside/adapters/entries.ts";
 import { restorePaths } from "../../restore/adapters/restore_paths.ts";
 import type { Restic } from "../../repository/adapters/restic.ts";
 import { accessByPath, addItem } from "../../restore/adapters/add_item.ts";
@@ -55,9 +60,6 @@ async function savedJob(
   const root = realPath(data.folder);
   const from = await savedRoot(restic, { ...request, name: savedAs }, signal);
   if (root !== from) checkNoPlantedLink(name, root, folders);
-  // A container with a folder around the data counts only if it is the app, and not a file manager.
-  const findUsers = folders.some((folder) => isInside(name, folder)) ? "writers" : "users";
-  const isInUse = async () => (await volumes.data[findUsers]([data], signal)).length > 0;
   const top = await savedSpelling(restic, { snapshot, root: from, inner }, signal);
   const paths = inner === "" ? [top] : withSqliteFiles(top);
   const { bytes, sparseFiles } = await savedRoom(restic, snapshot, paths, signal);
@@ -70,9 +72,8 @@ async function savedJob(
     root,
     inner: top.slice(bytePath(from).length),
     bytes,
-    hasTimes: true,
-    isInUse,
-    writtenMounts: () => volumes.data.writtenMounts([data], signal),
+    isProject: false,
+    ...useOfData(volumes, data, request, signal),
     fetch: fetchInto,
   };
   if (isDirectory(root)) return job;
@@ -89,6 +90,28 @@ async function savedJob(
       await Deno.rename(file, `${dirname(file)}/${basename(root)}`);
       return dirname(file);
     },
+  };
+}
+
+type Use = Pick<PutJob, "isInUse" | "writtenMounts">;
+
+/** No container writes to a project's own files. */
+const NO_USE: Use = {
+  isInUse: () => Promise.resolve(false),
+  writtenMounts: () => Promise.resolve([]),
+};
+
+function useOfData(
+  volumes: NodeVolumes,
+  data: LocalVolume,
+  { name, folders }: Pick<PutJob, "name" | "folders">,
+  signal: AbortSignal,
+): Use {
+  // A container with a folder around the data counts only if it is the app, and not a file manager.
+  const findUsers = folders.some((folder) => isInside(name, folder)) ? "writers" : "users";
+  return {
+    isInUse: async () => (await volumes.data[findUsers]([data], signal)).length > 0,
+    writtenMounts: () => volumes.data.writtenMounts([data], signal),
   };
 }
 
@@ -134,9 +157,8 @@ export async function putProject(
     root,
     inner: bytePath(path.slice(name.length)),
     bytes: order.items.reduce((sum, { packed }) => sum + packed.length, 0),
-    hasTimes: false,
-    isInUse: () => Promise.resolve(false),
-    writtenMounts: () => Promise.resolve([]),
+    isProject: true,
+    ...NO_USE,
     async fetch(work) {
       for (const item of order.items) {
         await addItem(work + item.path, item, accessByPath(access, work));
@@ -146,6 +168,57 @@ export async function putProject(
   };
   const { received } = volumes;
   const put = (signal: AbortSignal) => putFiles(received.replacer.swaps, job, signal);
-  const result = await received.whileIdle(name, caller, put);
-  return result.Replaced > 0 ? { ...result, NeedsDeployment: true } : result;
+  return await received.whileIdle(name, caller, put);
+}
+
+type KeptPut = Common & { readonly name: string; readonly time: string };
+
+/** Puts back the files that an earlier put has replaced. Their kept tree stays as it is. */
+export function putKept(
+  volumes: NodeVolumes,
+  request: KeptPut,
+  caller: AbortSignal,
+): Promise<PutResult> {
+  const { received } = volumes;
+  return received.whileIdle(request.name, caller, async (signal) => {
+    await received.checkWhole([request.name], signal);
+    const job = await keptJob(volumes, request, signal);
+    return await putFiles(received.replacer.swaps, job, signal);
+  });
+}
+
+async function keptJob(
+  volumes: NodeVolumes,
+  request: KeptPut,
+  signal: AbortSignal,
+): Promise<PutJob> {
+  const { name, time, isDryRun } = request;
+  const id = `${name}@${time}`;
+  const ownFolder = await volumes.received.stores.ownFolder(signal);
+  await checkAsideMounts(ownFolder);
+  const { put, pieces } = listAside(ownFolder).find((aside) => aside.id === id) ?? {};
+  const tree = pieces?.[""];
+  if (!put || tree === undefined) throw treeMissing(id);
+
+  const data = put.isProject ? undefined : await volumes.data.find(name, signal);
+  const path = realPath(data?.folder ?? name);
+  const root = isDirectory(path) ? path : dirname(path);
+  if (root !== put.root) {
+    throw new FleetError("conflict", `${name} is no longer in ${put.root}: add --to FOLDER`);
+  }
+  return {
+    ...request,
+    root,
+    inner: "",
+    bytes: isDryRun ? 0 : await sizeOf(tree, signal) ?? 0,
+    isProject: put.isProject,
+    isPartial: true,
+    ...(data ? useOfData(volumes, data, request, signal) : NO_USE),
+    async fetch(work) {
+      // A dry run only reads the fetched files.
+      if (isDryRun) return tree;
+      await copyTree(tree, `${work}/files`);
+      return `${work}/files`;
+    },
+  };
 }

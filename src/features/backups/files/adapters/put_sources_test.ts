@@ -5,7 +5,7 @@ import { replacingNode } from "@/tests/support/replacing_node.ts";
 import { saveArchive } from "@/src/adapters/host/save_archive.ts";
 import { OpenFolder } from "@/src/features/volumes/disks/adapters/open_folder.ts";
 import { Restic } from "../../repository/adapters/restic.ts";
-import { putSaved } from "./put_sources.ts";
+import { putKept, putSaved } from "./put_sources.ts";
 import { listSaved, savedArchive } from "./saved_files.ts";
 
 const { test } = needing("mount rights", "restic");
@@ -31,6 +31,10 @@ async function savedNode(setUp: string, names = ["data"]) {
     const request = { ...saved(inner, name), stack: "shop", folders, spared, isDryRun };
     return putSaved(node.volumes(), restic, request, signal);
   };
+  const bringBack = (id: string | undefined, isDryRun = false) => {
+    const [name = "", time = ""] = id!.split("@");
+    return putKept(node.volumes(), { name, time, stack: "shop", folders, isDryRun }, signal);
+  };
   /** This node has no engine, so a container is only claimed. */
   const setRunning = (isRunning: boolean) => {
     const app = { id: "1", name: "app", state: "running", isTask: true, reaches: [] };
@@ -44,7 +48,7 @@ async function savedNode(setUp: string, names = ["data"]) {
   setRunning(true);
   const leftovers = () =>
     node.sh("find data -name '.fleet-*'; ls ../engine/fleet-volumes/replacing");
-  return { ...node, restic, saved, put, setRunning, leftovers };
+  return { ...node, restic, saved, put, bringBack, setRunning, leftovers };
 }
 
 const LAYOUTS = { "a folder": "", "a mount point": "mkdir data; mount -t tmpfs none data" };
@@ -60,7 +64,7 @@ for (const [layout, setUp] of Object.entries(LAYOUTS)) {
     assert.deepEqual(await node.put("/a", { isDryRun: true }), counts);
     assert.equal(await node.print("data"), damaged);
 
-    const { AsideIn, ...result } = await node.put("/a");
+    const { AsideIn, KeptID: _, ...result } = await node.put("/a");
     assert.deepEqual(result, counts);
     await node.sh("touch -r data/a time; rm data/a/new; touch -r time data/a");
     assert.equal(await node.print("data/a"), saved);
@@ -72,7 +76,62 @@ for (const [layout, setUp] of Object.entries(LAYOUTS)) {
     assert.equal(await node.sh("stat -c '%u %a' data/a/deep; ls data/a"), "1234 2770\ndeep\n");
     assert.equal(await node.leftovers(), "");
   });
+
+  test(`the files that a put in ${layout} has replaced come back, and all others stay`, async () => {
+    await using node = await savedNode(`${setUp}\n${FILES}`);
+    await node.sh("echo edited | tee data/a/two data/a/deep/t*; rm data/a/one");
+    const facts = "stat -c '%n %u %a' data/a data/a/deep data/a/deep/t*; stat -c %y data/a/two";
+    const before = await node.sh(facts);
+    const { KeptID } = await node.put("/a");
+    await node.sh("rm -r data/a/deep; echo new >data/a/new");
+    const counts = { Added: 1, Replaced: 1, Unchanged: 0, Removed: 0, Skipped: 0 };
+    assert.deepEqual(await node.bringBack(KeptID, true), counts);
+    assert.equal(await node.sh("cat data/a/two"), "two\n");
+
+    const back = await node.bringBack(KeptID);
+    const texts = await node.sh("cd data/a; cat two deep/t* one new");
+    assert.equal(texts, "edited\nedited\none\nnew\n");
+    assert.equal(await node.sh(facts), before);
+    // Nothing is used up, and the way back has a way back too.
+    await node.sh("echo later >data/a/two");
+    await node.bringBack(back.KeptID);
+    assert.equal(await node.sh("cat data/a/two"), "two\n");
+    await node.bringBack(KeptID);
+    assert.equal(await node.sh("cat data/a/two"), "edited\n");
+    assert.equal(await node.leftovers(), "");
+  });
 }
+
+test("replaced files never come back as a part of a database, or through a new link", async () => {
+  await using node = await savedNode(
+    `mkdir -p data/pg outside; echo 16 >data/pg/PG_VERSION; echo rows >data/pg/table
+    echo index >data/pg/index; ${SQLITE} >data/app.db; ${SQLITE} >data/other.db; echo a >file`,
+    ["data", "file"],
+  );
+  node.setRunning(false);
+  await node.sh(`echo 17 >data/pg/PG_VERSION; echo more >>data/pg/table; echo log >data/app.db-wal
+    echo more >>data/other.db; echo b >file`);
+  const [folder, log, whole] = [
+    await node.put("/pg"),
+    await node.put("/app.db"),
+    await node.put("/other.db"),
+  ];
+  const restored = await node.print("data");
+  await assert.rejects(node.bringBack(folder.KeptID), /pg\/\w+ is only a part of a database/);
+  await assert.rejects(node.bringBack(log.KeptID), /app.db-wal is only a part of a database/);
+  node.setRunning(true);
+  await assert.rejects(node.bringBack(whole.KeptID), /the app is running/);
+  assert.equal(await node.print("data"), restored);
+
+  node.setRunning(false);
+  await node.sh("echo log >data/other.db-wal");
+  const { Replaced, Removed } = await node.bringBack(whole.KeptID);
+  assert.deepEqual([Replaced, Removed], [1, 1]);
+  await node.bringBack((await node.put("", { name: "file" })).KeptID);
+  assert.equal(await node.sh("cat file"), "b\n");
+  await node.sh("mv data old; ln -s outside data");
+  await assert.rejects(node.bringBack(whole.KeptID), /is no longer in .*data: add --to/);
+});
 
 test("a name is found as typed, also if it is decomposed, and with escapes if it is not UTF-8", async () => {
   await using node = await savedNode(

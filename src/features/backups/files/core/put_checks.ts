@@ -18,7 +18,7 @@ import { servicesOf } from "@/src/features/volumes/inventory/core/stack_data.ts"
 import { checkNoFailover } from "../../jobs/core/job_checks.ts";
 import type { StackRecord } from "../../records/model/stack_backup.ts";
 import { type FolderOfOtherApp, foldersOfOtherApps } from "../../restore/core/inner_data.ts";
-import type { InData, SavedPart } from "./backup_paths.ts";
+import type { SavedPart } from "./backup_paths.ts";
 import { isProjectPart } from "../../records/model/project_parts.ts";
 import { jobOfStack } from "../../records/model/data_job.ts";
 
@@ -64,9 +64,13 @@ export function checkNotReplaced(view: View, name: string): void {
   }
 }
 
-/** The folders that the stack's containers can write to, now or at the backup. */
-export function writableFolders(view: View, { Stack, State }: StackRecord): string[] {
-  const specs = [...State.Services, ...servicesOf(view, Stack).map(({ Spec }) => Spec)];
+/** The folders that the stack's containers can write to, now or with the `former` specs. */
+export function writableFolders(
+  view: View,
+  stack: string,
+  former: StackRecord["State"]["Services"],
+): string[] {
+  const specs = [...former, ...servicesOf(view, stack).map(({ Spec }) => Spec)];
   const sources = specs.flatMap(({ TaskTemplate }) => writtenSources(TaskTemplate));
   return [...new Set(sources.filter(isFolder))];
 }
@@ -78,7 +82,7 @@ export function writableFolders(view: View, { Stack, State }: StackRecord): stri
 export function foldersToSpare(
   view: View,
   { stack, nodeId }: { readonly stack: string; readonly nodeId: string },
-  { part, inner }: InData,
+  { part, inner }: { readonly part: Pick<SavedPart, "Name" | "Slots">; readonly inner: string },
 ): FolderOfOtherApp[] {
   const folders = foldersOfOtherApps(view, [{ ...part, NodeID: nodeId }], stack)
     .filter(({ isLost }) => !isLost);

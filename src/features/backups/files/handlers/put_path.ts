@@ -1,4 +1,4 @@
-/** Has a node put a file or folder of a backup back in its place, while the app runs. */
+/** Has a node put files of a backup or of a kept tree back in their place, while the app runs. */
 import type { Backend } from "@/src/api/backend.ts";
 import { nodeLink } from "@/src/api/node_answer.ts";
 import { FleetError } from "@/src/base/errors.ts";
@@ -19,9 +19,13 @@ import {
   presentNode,
   writableFolders,
 } from "../core/put_checks.ts";
-import type { PathRestoreAnswer, PutResult } from "../model/backup_files.ts";
+import type { PathRestoreAnswer, PutAnswer, PutResult } from "../model/backup_files.ts";
 import { FILE_CALLS } from "../model/file_calls.ts";
 import type { FoundPath, PathRequest } from "./find_path.ts";
+import type { StackRecord } from "../../records/model/stack_backup.ts";
+import { DATA_CALLS } from "@/src/features/volumes/jobs/data_calls.model.ts";
+import { KEPT_ID, type PutBack } from "@/src/features/volumes/kept/kept_tree.model.ts";
+import { hasLeftNode } from "@/src/features/volumes/kept/kept_trees.core.ts";
 import { workingNode } from "@/src/features/volumes/jobs/core/job_checks.ts";
 
 /** A restore whose node is chosen. */
@@ -29,9 +33,16 @@ interface Put {
   readonly nodeId: string;
   /** The volume, folder or file that other jobs must leave alone. */
   readonly name: string;
+  readonly needsRestic: boolean;
+  /** What the files are and where they come from, for the log. */
+  readonly source: string;
+  /** The services as the backup has them. */
+  readonly formerServices?: StackRecord["State"]["Services"];
   readonly warnings?: readonly string[];
   run(common: CommonArgs, signal: AbortSignal): Promise<PutResult>;
 }
+
+type PathPut = Omit<Put, "source">;
 
 interface CommonArgs {
   readonly stack: string;
@@ -46,31 +57,75 @@ export async function putPath(
   found: FoundPath,
   isDryRun: boolean,
 ): Promise<PathRestoreAnswer> {
-  const { own, stack, signal } = request;
   const { record, meaning, listing: { Backup, Entry: { Path } } } = found;
   const put = meaning.kind === "data"
     ? await dataPut(request, meaning)
     : await projectPut(request, found, meaning.path);
+  const source = `${JSON.stringify(Path)} from backup ${Backup.ID}`;
+  const whole = { ...put, source, formerServices: record.State.Services };
+  return { ...await runPut(request, whole, isDryRun), Backup, Path };
+}
+
+/**
+ * Puts back the files that a restore of a path has replaced.
+ * @throws FleetError conflict, invalid, not-found, unavailable
+ */
+export async function putKeptFiles(
+  own: Backend,
+  { ID, NodeID: nodeId }: PutBack,
+  isDryRun: boolean,
+  signal: AbortSignal,
+): Promise<PutAnswer> {
+  const [, name = ID, time = ""] = KEPT_ID.exec(ID) ?? [];
+  const { Trees } = await callNode(nodeLink(own), nodeId, DATA_CALLS["kept-trees"], {}, { signal });
+  const stack = Trees.find((tree) => tree.name === name && tree.time === time)?.putBy;
+  if (stack === undefined) {
+    throw new FleetError("not-found", `the node has no single files ${ID}: see fleet volume ls`);
+  }
+  const { value: others } = await own.read((view) => {
+    if (hasLeftNode(view, name, nodeId)) {
+      const text = `${name} is no longer in use on ${nameOfNode(view, nodeId)}: add --to FOLDER`;
+      throw new FleetError("conflict", text);
+    }
+    return foldersToSpare(view, { stack, nodeId }, { part: { Name: name, Slots: [] }, inner: "" });
+  }, signal);
+  const kept = { name, time, spared: others.map((folder) => folder.inner) };
+  const put: Put = {
+    nodeId,
+    name,
+    needsRestic: false,
+    source: JSON.stringify(ID),
+    run: (common, signal) =>
+      callNode(nodeLink(own), nodeId, FILE_CALLS["kept-put"], { ...kept, ...common }, { signal }),
+  };
+  return { ...await runPut({ own, stack, signal }, put, isDryRun), Path: ID };
+}
+
+async function runPut(
+  { own, stack, signal }: Pick<PathRequest, "own" | "stack" | "signal">,
+  put: Put,
+  isDryRun: boolean,
+): Promise<Omit<PutAnswer, "Path">> {
   const { value: { Node, folders, projects }, stale } = await own.read((view) => {
-    workingNode(view, put.nodeId, meaning.kind === "data");
+    workingNode(view, put.nodeId, put.needsRestic);
     checkNoJob(view, stack, put.name);
     return {
       Node: nameOfNode(view, put.nodeId),
-      folders: writableFolders(view, record),
+      folders: writableFolders(view, stack, put.formerServices ?? []),
       projects: projectsAround(view, [put.name]),
     };
   }, signal);
   if (stale) throw new FleetError("unavailable", "no majority of managers answers: try again");
   if (!isDryRun) {
     await own.call("stack.restore-path", { name: stack }, signal);
-    own.log("info", `restoring ${JSON.stringify(Path)} of ${stack} from backup ${Backup.ID}`);
+    own.log("info", `restoring for ${stack}: ${put.source}`);
   }
   const result = await asLongAs(
     own,
     (view) => checkNotReplaced(view, put.name),
     (stop) => put.run({ stack, folders, projects, isDryRun }, AbortSignal.any([signal, stop])),
   );
-  return { ...result, Backup, Path, Node, ...(put.warnings?.length && { Warnings: put.warnings }) };
+  return { ...result, Node, ...(put.warnings?.length && { Warnings: put.warnings }) };
 }
 
 /** Runs `work`, and ends it with the error of `check` as soon as a change of volumes fails that. */
@@ -96,7 +151,7 @@ async function asLongAs<T>(
   }
 }
 
-async function dataPut({ own, stack, signal }: PathRequest, path: InData): Promise<Put> {
+async function dataPut({ own, stack, signal }: PathRequest, path: InData): Promise<PathPut> {
   const { part, inner } = path;
   const { value: nodeId } = await own.read((view) => presentNode(view, part), signal);
   const { value: others } = await own.read((view) => foldersToSpare(view, { stack, nodeId }, path));
@@ -113,6 +168,7 @@ async function dataPut({ own, stack, signal }: PathRequest, path: InData): Promi
   return {
     nodeId,
     name: part.Name,
+    needsRestic: true,
     warnings: innerDataWarnings(others),
     run: (common, signal) =>
       callNode(nodeLink(own), nodeId, FILE_CALLS["backup-put"], { ...saved, ...common, spared }, {
@@ -126,7 +182,7 @@ async function projectPut(
   { own, stack, signal }: PathRequest,
   { record: { State: state }, listing, ownFiles: { file } }: FoundPath,
   path: string,
-): Promise<Put> {
+): Promise<PathPut> {
   const refuse = (reason: string) =>
     new FleetError("conflict", `${listing.Entry.Path} ${reason}: add --to FOLDER`);
   if (!file || !state.Version?.Folder || isOnNoNode(state.Version)) {
@@ -142,6 +198,7 @@ async function projectPut(
   return {
     nodeId: plan.NodeID,
     name: path,
+    needsRestic: false,
     async run(common, signal) {
       const { Result } = await sendInPieces({ ...plan.order, items }, (piece) => {
         const args = { ...common, ...piece, path };

@@ -71,18 +71,24 @@ export const PutResult = obj({
   Skipped: uint,
   /** The folder on the node that has the files which were set aside. */
   AsideIn: opt(str),
+  /** Their id among the kept trees. */
+  KeptID: opt(str),
   /** Set if files of the project were replaced. The app may use the former ones until `fleet up`. */
   NeedsDeployment: opt(bool),
 });
 export type PutResult = Infer<typeof PutResult>;
 
-export interface PathRestoreAnswer extends PutResult {
-  readonly Backup: StackBackup;
+export interface PutAnswer extends PutResult {
+  /** The path in a backup, or the id of a kept tree. */
   readonly Path: string;
   /** The name of the node that has the files. */
   readonly Node: string;
   /** The folders of other apps inside the path, which stay as they are. */
   readonly Warnings?: readonly string[];
+}
+
+export interface PathRestoreAnswer extends PutAnswer {
+  readonly Backup: StackBackup;
 }
 
 /** Whether a name, composed or decomposed, fits a pattern in which `*` stands for any text. */

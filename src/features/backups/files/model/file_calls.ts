@@ -67,6 +67,12 @@ export const FILE_CALLS = callTable({
     args: obj({ ...saved, ...putting, savedAs: opt(DataName), spared: opt(list(inner)) }),
     answer: PutResult,
   },
+  /** The same for the files of the kept tree `name@time`, which an earlier put has replaced. */
+  "kept-put": {
+    ...common,
+    args: obj({ ...putting, name: DataName, time: str, spared: list(inner) }),
+    answer: PutResult,
+  },
   /** The same for the project's own file or folder `path`. The files arrive in pieces. */
   "project-put": {
     ...common,

@@ -1,9 +1,9 @@
 /** Words the result of a restore of a path, for the command line and the dashboard. */
-import type { PathRestoreAnswer } from "./backup_files.ts";
+import type { PutAnswer } from "./backup_files.ts";
 
 export const filesText = (count: number): string => count === 1 ? "1 file" : `${count} files`;
 
-export function resultLines(answer: PathRestoreAnswer, isDryRun: boolean): string[] {
+export function resultLines(answer: PutAnswer, isDryRun: boolean): string[] {
   const { Path, Node, Added, Replaced, Unchanged, Removed, Skipped, AsideIn } = answer;
   const counts = [
     [Added, "added"],
@@ -15,7 +15,7 @@ export function resultLines(answer: PathRestoreAnswer, isDryRun: boolean): strin
   const summary = counts.filter(([count]) => count > 0)
     .map(([count, what]) => `${filesText(count)} ${what}`).join(", ") || "no files";
   const lines = [`${isDryRun ? "Would restore" : "Restored"} ${Path} on ${Node}: ${summary}`];
-  if (AsideIn) lines.push(`The former files stay in ${AsideIn} until fleet volume prune`);
+  if (AsideIn) lines.push(`The former files stay in ${AsideIn} until you prune them`);
   if (answer.NeedsDeployment && !isDryRun) {
     lines.push(
       "The cluster's copy can lack comments and unused variables. Check it, and run fleet up",

@@ -26,7 +26,7 @@ import { withoutOldPaths } from "./moved_project.ts";
 import { withoutBadBackups } from "./last_good.ts";
 import type { RestoreToUndo } from "../../records/model/former_state.ts";
 import { workRefusal } from "@/src/model/nodes/working_nodes.ts";
-import type { MoveBack } from "@/src/features/volumes/kept/kept_tree.model.ts";
+import type { MoveBack, PutBack } from "@/src/features/volumes/kept/kept_tree.model.ts";
 import { finishedText, isRestoredAlready } from "./finished_restores.ts";
 
 export interface VolumeRestoreRequest {
@@ -48,6 +48,8 @@ export interface RestorePlan {
   readonly undo?: RestoreToUndo;
   /** Set for data that was left behind. This move takes the place of a restore. */
   readonly moveBack?: MoveBack;
+  /** Set for single files that were set aside. Putting them back takes the place of a restore. */
+  readonly putBack?: PutBack;
 }
 
 /**

@@ -43,6 +43,10 @@ export async function asidePlan(
   const withEmpty = answers.filter(({ names }) => names?.empty.includes(name));
   const silent = answers.filter(({ names }) => !names).map(({ Node }) => Node);
   const found = chooseHolder(id, withFiles.length > 0 ? withFiles : withEmpty, silent);
+  if (found.names!.isOfPut) {
+    const refusal = new FleetError("invalid", `${id} has single files: use fleet volume restore`);
+    return { restores: [], problems: [refusal], putBack: { ID: id, NodeID: found.nodeId } };
+  }
   // `names` is all data that the node set aside at that time, so that it can come back together.
   const { whole, empty } = found.names!;
   const aside = { name, time, nodeId: found.nodeId, names: [...whole, ...empty] };
@@ -74,7 +78,7 @@ async function namesSetAsideAt(
   nodeId: string,
   wanted: { readonly id?: string; readonly time: string },
   signal: AbortSignal,
-): Promise<OldNames | undefined> {
+): Promise<(OldNames & { readonly isOfPut: boolean }) | undefined> {
   const answer = await callNode(nodeLink(backend), nodeId, DATA_CALLS["kept-trees"], {}, { signal })
     .catch((error: unknown) => {
       if (kindOf(error) === "canceled") throw error;
@@ -88,5 +92,6 @@ async function namesSetAsideAt(
   return {
     whole: usable.map(({ name }) => name),
     empty: emptyIds.map((id) => KEPT_ID.exec(id)![1]!),
+    isOfPut: usable.some(({ putBy }) => putBy !== undefined),
   };
 }

@@ -54,6 +54,7 @@ function setAsideTree(aside: Aside): LocalTree {
     reason: isKnown ? kind : "replaced",
     ...(until && { until }),
     ...((kind === "changes" || aside.isPartial) && { isPartial: true }),
+    ...(aside.put && { putBy: aside.put.stack }),
   };
   return { facts, path, pieces, remove: () => removeAside(aside) };
 }

@@ -7,7 +7,9 @@ import {
   type AsideNote,
   newAside,
   piecesOf,
+  type PutNote,
   removeAside,
+  timeOfAside,
 } from "../../set_aside/adapters/entries.ts";
 import { keepEmptyData } from "../../set_aside/adapters/empty_data.ts";
 import { isStrictlyWithin } from "../../disks/adapters/byte_paths.ts";
@@ -58,17 +60,22 @@ export function planAside(
 }
 
 /**
- * Writes the entry for single files that a restore of a path replaces. Creates and returns their
- * tree, in the folder `parent` outside the data.
+ * Writes the entry for single files that a restore of a path replaces. Creates their tree, in
+ * the folder `parent` outside the data.
  */
-export function planChangedAside(ownFolder: string, name: string, parent: string): string {
-  const note: AsideNote = { kind: "changes" };
-  const entry = dirname(newAside(ownFolder, name, new Date().toISOString(), note));
+export function planChangedAside(
+  ownFolder: string,
+  { name, put }: { readonly name: string; readonly put: PutNote },
+  parent: string,
+): { id: string; tree: string } {
+  const note: AsideNote = { kind: "changes", put };
+  const pathInEntry = newAside(ownFolder, name, new Date().toISOString(), note);
+  const entry = dirname(pathInEntry);
   const tree = newTreePath(ownFolder, entry, parent);
   writePieces(entry, note, { "": tree });
   makeWorkFolder(dirname(tree));
   Deno.mkdirSync(tree);
-  return tree;
+  return { id: `${name}@${timeOfAside(pathInEntry)}`, tree };
 }
 
 /**

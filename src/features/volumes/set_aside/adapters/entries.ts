@@ -21,13 +21,23 @@ import { treeOrItsWorkFolder } from "../../disks/adapters/work_folders.ts";
 /** Sizes are measured only for a message about missing room, which must not wait long. */
 const MEASURE_MS = 5_000;
 
+export interface PutNote {
+  readonly stack: string;
+  /** The real path of the folder that the files come from. */
+  readonly root: string;
+  /** Whether they are a project's own files, and no data. */
+  readonly isProject: boolean;
+}
+
 export interface AsideNote {
   /**
    * `moved` is the source's data after a move. `copy` is a copy whose source has lost data.
    * `checkpoint` is the data before a safe update. `changes` has only the files that a restore
-   * has replaced or removed, and so cannot be restored itself. Other old data has no kind.
+   * has replaced or removed, and so cannot replace the data. Other old data has no kind.
    */
   readonly kind?: "moved" | "copy" | "checkpoint" | "changes";
+  /** Set for the `changes` of a restore of a path. These files can be put back among the others. */
+  readonly put?: PutNote;
   /** Set for a `copy` that lacks files which later copies have too. It cannot be restored. */
   readonly isPartial?: boolean;
   /** Set for the last good `copy` of lost data, once a failover or a move has used the newest. */
