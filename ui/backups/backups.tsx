@@ -1,8 +1,10 @@
 import type {
+  BackupSummary,
   ListedVolume,
+  ResultSummary,
   ShownVolume,
 } from "@/src/features/volumes/inventory/volume_list.model.ts";
-import type { JobResult, VolumeJob } from "@/src/model/data/volume_backup.ts";
+import type { VolumeJob } from "@/src/model/data/volume_backup.ts";
 import { lossNote } from "@/src/features/backups/records/model/losses.ts";
 import type { Snapshot } from "@/src/features/backups/records/model/snapshot.ts";
 import { ApiFailure, getJson } from "../api.ts";
@@ -10,7 +12,7 @@ import { bytes, dateTime } from "../format.ts";
 import { useLoaded, useParameter } from "../hooks.ts";
 import { Bar, Dot, Empty, Facts, Failure, Name, Table, WhenLoaded } from "../parts/basics.tsx";
 import { checkState } from "./check_state.ts";
-import { BackUp, CancelJob, keptText, PlanBackups, Restore } from "./dialogs.tsx";
+import { BackUp, CancelJob, PlanBackups, Restore } from "./dialogs.tsx";
 import { backupsPage, volumePath } from "./paths.ts";
 import { SetUp, useRepository } from "./repository.tsx";
 
@@ -18,7 +20,10 @@ const LOOK_EVERY_MS = 1_500;
 const SNAPSHOTS = "/api/fleet/repository/snapshots";
 const DOES = { backup: "Backing up", restore: "Restoring", check: "Checking a backup" } as const;
 
-type Shown = Partial<ShownVolume> & { readonly Data: readonly ListedVolume[] };
+type Shown = Partial<ShownVolume> & {
+  readonly Data: readonly ListedVolume[];
+  readonly Backups?: BackupSummary;
+};
 
 /** The backups of one volume or folder. The parameters `do` and `restore` name the open dialog. */
 export function Backups({ name }: { name: string }) {
@@ -85,13 +90,14 @@ export function Backups({ name }: { name: string }) {
 }
 
 function Status({ volume, onCancel }: { volume: Shown; onCancel: () => void }) {
-  const { Job, BackupPlan: plan, LastBackup, LastRestore, Data: [data] } = volume;
+  const { Job, Data: [data] } = volume;
+  const { Schedule, Kept, LastBackup, LastRestore } = volume.Backups ?? {};
   return (
     <section class="card" aria-live="polite">
       <Facts
         rows={{
-          Schedule: plan?.Schedule && `${plan.Schedule} (${plan.Zone ?? "UTC"})`,
-          Kept: keptText(plan),
+          Schedule,
+          Kept,
           "Last backup": LastBackup && <Result of={LastBackup} />,
           "Last restore": LastRestore && <Result of={LastRestore} />,
         }}
@@ -103,10 +109,11 @@ function Status({ volume, onCancel }: { volume: Shown; onCancel: () => void }) {
   );
 }
 
-function Result({ of: { At, Problem, Bytes = 0, Note } }: { of: JobResult }) {
+function Result({ of: { At, Problem, Bytes, Together, Note } }: { of: ResultSummary }) {
   const time = dateTime(Date.parse(At));
   if (Problem !== undefined) return <span class="wrong">{time}, failed: {Problem}</span>;
-  return <>{time}, complete, {bytes(Bytes)} {Note && <span class="wrong">{Note}</span>}</>;
+  const facts = [time, "complete", Together, Bytes !== undefined && bytes(Bytes)];
+  return <>{facts.filter(Boolean).join(", ")} {Note && <span class="wrong">{Note}</span>}</>;
 }
 
 function Progress({ job: { Kind, Phase, Problem, Bytes = 0 } }: { job: VolumeJob }) {

@@ -4,7 +4,6 @@ import type { ListedVolume } from "@/src/features/volumes/inventory/volume_list.
 import type { BackupPlan, KeepRules } from "@/src/model/data/volume_backup.ts";
 import {
   DEFAULT_KEEP,
-  growsForEver,
   keepText,
   NO_RULES_TEXT,
 } from "@/src/features/backups/schedules/keep_words.model.ts";
@@ -56,10 +55,6 @@ export function BackUp({ name, data, onClose }: Props & { data: readonly ListedV
 }
 
 const RULES = ["Last", "Hourly", "Daily", "Weekly", "Monthly", "Yearly"] as const;
-
-/** The value of the fact "Kept". */
-export const keptText = (plan: BackupPlan | undefined): string =>
-  growsForEver(plan) ? `all backups: ${NO_RULES_TEXT}` : keepText(plan?.Keep) || "all backups";
 
 export interface TypedPlan {
   /** Empty for none. */

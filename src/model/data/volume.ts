@@ -154,6 +154,8 @@ export const VolumePlace = obj({
   Saved: opt(bool),
   /** When this data came back from a backup. */
   RestoredAt: opt(str),
+  /** When that backup was made. The cluster may have no other record of it. */
+  RestoredFrom: opt(str),
   /**
    * The generation that this data had at its first backup. It tells which backups belong to the
    * same history.

@@ -143,9 +143,16 @@ export async function stackDataWorld(beforeCall: () => void = () => {}) {
   });
   /** @throws the message of a refusal */
   // deno-lint-ignore no-explicit-any
-  const ask = async <T = any>(path: string, body?: unknown, person?: Person): Promise<T> => {
-    const headers = { "content-type": "application/json" };
-    const init = body === undefined ? {} : { method: "POST", headers, body: JSON.stringify(body) };
+  const ask = async <T = any>(
+    path: string,
+    body?: unknown,
+    person?: Person,
+    more: Record<string, string> = {},
+  ): Promise<T> => {
+    const headers = { "content-type": "application/json", ...more };
+    const init = body === undefined
+      ? { headers: more }
+      : { method: "POST", headers, body: JSON.stringify(body) };
     const response = await appOf("ann", person)(new Request(`http://h1${path}`, init));
     const result = JSON.parse(await response.text() || "null");
     if (!response.ok) throw new Error(result.message);

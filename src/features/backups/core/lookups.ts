@@ -2,6 +2,8 @@
 import type { BackupLookups } from "@/src/features/volumes/inventory/core/backup_lookups.ts";
 import { volumeBackupCheck } from "../records/model/volume_backup_check.ts";
 import { jobOfStack } from "../records/model/data_job.ts";
+import { unrecordedBackupAt } from "../records/model/stack_backup.ts";
+import { volumeSummary } from "../schedules/core/volume_summary.ts";
 
 export const lookups: BackupLookups = {
   knowsStack: (view, stack) => (view.get("backup", stack) ?? jobOfStack(view, stack)) !== undefined,
@@ -14,5 +16,7 @@ export const lookups: BackupLookups = {
     };
   },
   leftOut: (view) => new Set([...view.all("backup")].flatMap(({ Exclude = [] }) => Exclude)),
+  unrecordedAt: unrecordedBackupAt,
+  summaryOf: volumeSummary,
   checkOf: volumeBackupCheck,
 };

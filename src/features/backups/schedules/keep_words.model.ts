@@ -25,3 +25,7 @@ export const keepText = (keep: KeepRules = {}): string =>
 /** Whether a plan makes backups, but has no rule that removes any. */
 export const growsForEver = (plan: BackupPlan | undefined): boolean =>
   plan?.Schedule !== undefined && plan.Schedule !== NEVER && keepText(plan.Keep) === "";
+
+/** Says which backups stay. */
+export const keptText = (plan: BackupPlan | undefined): string =>
+  growsForEver(plan) ? `all backups: ${NO_RULES_TEXT}` : keepText(plan?.Keep) || "all backups";

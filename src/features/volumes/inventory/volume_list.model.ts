@@ -85,6 +85,26 @@ export interface ListedVolume {
   readonly Note?: string;
 }
 
+/** How a volume is backed up, by itself and with its app. */
+export interface BackupSummary {
+  /** Names each schedule that saves the volume, or says why none does. */
+  readonly Schedule: string;
+  /** The keep rules of each kind of its backups. */
+  readonly Kept: string;
+  readonly LastBackup?: ResultSummary | undefined;
+  readonly LastRestore?: ResultSummary | undefined;
+}
+
+export interface ResultSummary {
+  readonly At: string;
+  readonly Problem?: string | undefined;
+  readonly Note?: string | undefined;
+  /** Absent if the size is not known. It includes the data that `Together` names. */
+  readonly Bytes?: number | undefined;
+  /** Such as `with all data of shop`. */
+  readonly Together?: string | undefined;
+}
+
 /** A volume's record as the API shows it. */
 export type ShownVolume = Omit<Volume, "Job" | "Reserved"> & { readonly Job?: VolumeJob };
 

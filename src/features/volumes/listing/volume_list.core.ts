@@ -90,8 +90,11 @@ function placeFields(
   const node = view.get("node", place.NodeID);
   const [Note] = tasks.flatMap((task) => dataNote(view, task) ?? []);
   const backup = goodBackupAt(volume, place);
+  const stack = place.Users?.find(({ Stack }) => Stack)?.Stack;
+  const BackupAt = backup?.At ?? backupLookups(view)?.unrecordedAt(view, stack, { volume, place });
   return {
-    ...(backup ? { BackupAt: backup.At, ...backupLookups(view)?.checkOf(view, name, backup) } : {}),
+    ...(BackupAt && { BackupAt }),
+    ...(backup && backupLookups(view)?.checkOf(view, name, backup)),
     ...(set ? { CopyPlan: set.plan } : {}),
     Node: nameOfPlace(view, place),
     NodeID: place.NodeID,

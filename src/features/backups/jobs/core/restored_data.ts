@@ -10,16 +10,20 @@ import type { JobResult } from "@/src/model/data/volume_backup.ts";
 import { withRestoreResult } from "@/src/features/volumes/jobs/core/restore_results.ts";
 import { isOnNode } from "@/src/model/tasks/task_transitions.ts";
 
-/** Data from a snapshot also gets `RestoredAt`, so that a restore of everything leaves it alone. */
+/**
+ * Data from a snapshot also gets `RestoredAt`, so that a restore of everything leaves it alone.
+ * @param savedAt the snapshot's time
+ */
 export function withRestoredData(
   tx: Transaction,
   before: Volume,
   result: JobResult,
-  slots: readonly string[],
+  { slots, savedAt }: { readonly slots: readonly string[]; readonly savedAt: string | undefined },
 ): Volume {
   const volume = withRestoreResult(tx, before, result, slots);
   if (!result.Snapshot) return volume;
-  return withPlace(volume, { ...placeOn(volume, result.NodeID)!, RestoredAt: result.At });
+  const place = { ...placeOn(volume, result.NodeID)!, RestoredAt: result.At };
+  return withPlace(volume, savedAt ? { ...place, RestoredFrom: savedAt } : place);
 }
 
 export const awaitsProjectFile = (volume: Volume | undefined): volume is Volume =>

@@ -39,7 +39,10 @@ export function recordPart(
     tx.update("volume", withBackupResult(tx, volume, result));
     return;
   }
-  tx.update("volume", withRestoredData(tx, volume, result, Slots));
+  tx.update(
+    "volume",
+    withRestoredData(tx, volume, result, { slots: Slots, savedAt: job.BackupAt }),
+  );
   recallBackup(tx, Stack, Name, NodeID);
 }
 

@@ -43,16 +43,15 @@ export function recordInVolumes(
     const idle = released(volume, job.ID);
     if (job.Kind === "backup") tx.update("volume", withBackupResult(tx, idle, result));
     else if (job.Kind === "check") tx.update("volume", { ...idle, LastCheck: result });
-    else recordRestore(tx, idle, result, part.Slots);
+    else recordRestore(tx, idle, result, part);
   }
 }
 
-/** @param slots the replicas that use the restored data from now on */
 function recordRestore(
   tx: Transaction,
   volume: Volume,
   result: JobResult,
-  slots: readonly string[],
+  { Slots, Time }: DataJob["Parts"][number],
 ): void {
   const withResult: Volume = { ...volume, LastRestore: result };
   if (result.Problem !== undefined) {
@@ -61,7 +60,7 @@ function recordRestore(
     // The command line still reads the result. The stack's next backup removes the record.
     endWaitForFile(tx, withResult, result.NodeID);
   } else {
-    saveVolume(tx, withRestoredData(tx, volume, result, slots));
+    saveVolume(tx, withRestoredData(tx, volume, result, { slots: Slots, savedAt: Time }));
   }
 }
 

@@ -37,7 +37,7 @@ export const jobFields = {
     ...JobPart.entries,
     /** The name in its source: that of a clone's original, or of a folder that has moved since. */
     SavedAs: opt(str),
-    /** Set instead of `Snapshot`: when the node set the wanted data aside. */
+    /** The time of `Snapshot`, if it is known. Without one: when the node set the data aside. */
     Time: opt(str),
     /** Set instead of `Snapshot`: the node on which a clone's original has the data in its place. */
     From: opt(str),

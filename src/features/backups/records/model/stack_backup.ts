@@ -24,6 +24,7 @@ import { SecretSpec } from "@/src/model/files/secret.ts";
 import { ProtectedName } from "@/src/model/domains/protection.ts";
 import { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { Uncovered } from "@/src/model/data/uncovered.ts";
+import type { Volume, VolumePlace } from "@/src/model/data/volume.ts";
 import type { View } from "@/src/model/view.ts";
 import {
   type BackupCheck,
@@ -304,4 +305,21 @@ export async function recordFrom(
     );
   }
   return decode(StackRecord, maybeJson(plain), "the backup's record");
+}
+
+/**
+ * The time of a backup that the volume's own record does not know. That record is dropped while
+ * empty data is unused, as during a restart, and it begins anew with the restore of removed data.
+ */
+export function unrecordedBackupAt(
+  view: View,
+  stack: string | undefined,
+  { volume, place }: { readonly volume: Volume; readonly place: VolumePlace },
+): string | undefined {
+  const restoredFrom = place.GoneAt || place.AnewAt ? undefined : place.RestoredFrom;
+  if (volume.LastBackup || stack === undefined) return restoredFrom;
+  const { GoodBackup, Filled = [] } = view.get("backup", stack) ?? {};
+  const wasSavedEmpty = GoodBackup?.Names?.includes(volume.ID) && !Filled.includes(volume.ID);
+  const isSaved = GoodBackup && (wasSavedEmpty || wasSavedBeforeMove(view, stack, volume.ID));
+  return isSaved ? GoodBackup.At : restoredFrom;
 }

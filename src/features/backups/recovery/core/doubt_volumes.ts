@@ -14,7 +14,8 @@ export function doubtVolumes(tx: Transaction): void {
   for (const volume of [...tx.all("volume")]) {
     // `Backup` is the place's last backup, and `Saved` says that the newest backup has this data.
     const Places = volume.Places.map((stored) => {
-      const { Backup: _backup, Saved: _saved, RestoredAt: _restoredAt, ...place } = stored;
+      const { Backup: _backup, Saved: _saved, ...unsaved } = stored;
+      const { RestoredAt: _restoredAt, RestoredFrom: _restoredFrom, ...place } = unsaved;
       return place;
     });
     const unknownSource = volume.BackupPlan ? { BackupOf: "" } : {};

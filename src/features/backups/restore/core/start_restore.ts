@@ -2,6 +2,7 @@
  * Starts the restore of one or more parts on one node, by storing its job; the
  * leader then carries it out.
  */
+import { timeMs } from "@/src/model/meta.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import type { RestorePart } from "../../records/model/snapshot.ts";
 import {
@@ -58,6 +59,7 @@ export function startRestore(
       NodeID,
       Slots,
       ...(isAside ? { Time: checkedTime(Time) } : { Snapshot: checkedSnapshot(Snapshot) }),
+      ...(!isAside && timeMs(Time) > 0 && { Time }),
       ...(SavedAs && { SavedAs }),
     })),
     ...(request.overwrite && { Overwrite: true }),

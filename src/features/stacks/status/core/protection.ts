@@ -6,7 +6,7 @@ import { volumeBackupCheck } from "@/src/features/backups/records/model/volume_b
 import {
   backupsOfStack,
   newestBackup,
-  wasSavedBeforeMove,
+  unrecordedBackupAt,
 } from "@/src/features/backups/records/model/stack_backup.ts";
 import {
   backupCheck,
@@ -50,17 +50,10 @@ export function hasUnprotectedData(view: View, app: App): boolean {
   });
 }
 
-/**
- * The time of the data's last good backup. The record of empty data is dropped while no task uses
- * it, as during a restart, and then only the app's record knows its backup.
- */
-function savedAt(view: View, app: App, { volume, place }: AppData): string | undefined {
-  const own = goodBackupAt(volume, place);
-  if (own || volume.LastBackup) return own?.At;
-  const { GoodBackup, Filled = [] } = stackBackups(view, app) ?? {};
-  if (GoodBackup && wasSavedBeforeMove(view, app.name, volume.ID)) return GoodBackup.At;
-  const wasSavedEmpty = GoodBackup?.Names?.includes(volume.ID) && !Filled.includes(volume.ID);
-  return wasSavedEmpty ? GoodBackup!.At : undefined;
+/** The time of the data's last good backup. */
+function savedAt(view: View, { kind, name }: App, data: AppData): string | undefined {
+  return goodBackupAt(data.volume, data.place)?.At ??
+    unrecordedBackupAt(view, kind === "stack" ? name : undefined, data);
 }
 
 const stackBackups = (view: View, { kind, name }: App) =>

@@ -1,8 +1,9 @@
 /** What the feature `backups` adds to the answers about volumes and stacks. */
 import { controlFeatures } from "@/src/core/control/feature.ts";
 import type { JobResult, VolumeJob } from "@/src/model/data/volume_backup.ts";
+import type { Volume, VolumePlace } from "@/src/model/data/volume.ts";
 import type { View } from "@/src/model/view.ts";
-import type { ListedVolume } from "../volume_list.model.ts";
+import type { BackupSummary, ListedVolume } from "../volume_list.model.ts";
 
 export interface BackupLookups {
   /** Whether the stack has a schedule, a job or a result of backups. */
@@ -11,6 +12,14 @@ export interface BackupLookups {
   progressOf(view: View, jobId: string): Pick<VolumeJob, "Bytes" | "Replacing" | "Problem">;
   /** The volumes and folders that the backups of stacks leave out. */
   leftOut(view: View): ReadonlySet<string>;
+  /** The time of a backup of this data that the volume's own record does not know. */
+  unrecordedAt(
+    view: View,
+    stack: string | undefined,
+    data: { readonly volume: Volume; readonly place: VolumePlace },
+  ): string | undefined;
+  /** The schedules and last results of a volume's backups, also those of its app. */
+  summaryOf(view: View, volume: Volume): BackupSummary;
   /** What the checks of the repository say about a volume's backup. */
   checkOf(
     view: View,

@@ -51,6 +51,7 @@ function volumeDetails(view: View, name: string, nowMs: number) {
       { Job: { ...asVolumeJob(Reserved), ...backupLookups(view)?.progressOf(view, Reserved.ID) } }),
     Name: name,
     Data: listVolumes(view, nowMs).filter((row) => row.Name === name),
+    Backups: backupLookups(view)?.summaryOf(view, volume),
     Services: servicesWith(view, name),
     With: companionsOf(view, volume),
     ...failoverNotes(view, volume, nowMs),
