@@ -1,20 +1,32 @@
 import { FleetError } from "@/src/base/errors.ts";
 import {
+  amountText,
   type NodeStats,
   type ServiceStats,
   type Stats,
   usedBy,
 } from "@/src/features/history/model/stats.ts";
 import {
-  dataOf,
-  type ListedVolume,
-  sizeOfData,
-} from "@/src/features/volumes/inventory/volume_list.model.ts";
+  type DiskPart,
+  type DiskSizes,
+  type DiskUseAnswer,
+  partsOfServices,
+  sizesOfServices,
+} from "@/src/features/volumes/listing/disk_use.model.ts";
 import { orDidYouMean } from "./nearest.ts";
 import { renderList } from "./render/list.ts";
-import { measureData, nodeCells, serviceCells, USAGE_HEADERS } from "./usage.ts";
+import { bytesText } from "./render/text.ts";
+import { measureDisks, nodeCells, serviceCells, USAGE_HEADERS } from "./usage.ts";
 import { defineVerb } from "./verb.ts";
 import { show } from "./show.ts";
+
+const SIZE_HEADERS = {
+  Data: "DATA",
+  Copies: "COPIES",
+  OldData: "OLD DATA",
+  Images: "IMAGES",
+  Logs: "LOGS",
+};
 
 export const verb = defineVerb({
   define: (command) =>
@@ -23,22 +35,27 @@ export const verb = defineVerb({
       .value("--format <string>", "table, 'table TEMPLATE', json, yaml, or a Go template")
       .addHelpText(
         "after",
-        "\nAs in docker stats, 100% is one CPU. An app's DISK is the size of its volumes and folders.",
+        "\nAs in docker stats, 100% is one CPU. An app's DISK is the sum of the five columns after it.\n" +
+          "A node's DISK is all that its disk holds, and its SUM is what apps and containers take there.",
       ).examples("fleet stats", "fleet stats shop", "fleet stats --nodes --format json"),
   async run({ client, env, warn }, [app], flags) {
     if (flags.nodes && app !== undefined) {
       throw new FleetError("invalid", "--nodes shows whole machines: leave out the app");
     }
-    const [{ Nodes, Services }, data] = await Promise.all([
+    const [{ Nodes, Services }, disks] = await Promise.all([
       client.get<Stats>("/fleet/stats"),
-      flags.nodes ? [] : measureData(client),
+      measureDisks(client),
     ]);
+    const figureHeaders = { ...USAGE_HEADERS, ...SIZE_HEADERS };
     const table = (headers: Record<string, string>, rows: Record<string, unknown>[]) =>
-      renderList({ headers: { ...headers, ...USAGE_HEADERS } }, rows, flags);
-    const nodes = () => table({ Node: "NODE" }, Nodes.map(nodeRow));
+      renderList({ headers: { ...headers, ...figureHeaders } }, rows, flags);
+    const nodes = () => {
+      const headers = { Node: "NODE", ...figureHeaders, Sum: "SUM" };
+      return renderList({ headers }, Nodes.map((node) => nodeRow(node, disks)), flags);
+    };
     if (flags.nodes) show(env, nodes());
     else if (app === undefined) {
-      show(env, table({ App: "APP", Nodes: "NODES" }, byMemory(appRows(Services, data))));
+      show(env, table({ App: "APP", Nodes: "NODES" }, byMemory(appRows(Services, disks.Parts))));
       if ((flags.format ?? "table") === "table") {
         show(env, "\n");
         show(env, nodes());
@@ -49,11 +66,16 @@ export const verb = defineVerb({
         const hint = orDidYouMean(app, Services.map(({ App }) => App), "fleet stats");
         throw new FleetError("not-found", `no such stack or service: ${app}${hint}`);
       }
-      const rows = own.flatMap((service) => serviceRows(service, data));
+      const rows = own.flatMap((service) => serviceRows(service, disks.Parts));
       show(env, table({ Service: "SERVICE", Node: "NODE" }, byMemory(rows)));
     }
     for (const { Name, Problem } of Nodes) {
       if (Problem) warn(`The figures of ${Name} are missing: ${Problem}.`);
+    }
+    const isSaid = (text: string) =>
+      Nodes.some(({ Name, Problem }) => Problem && text.startsWith(`${Name}: `));
+    for (const problem of disks.Problems.filter((text) => !isSaid(text))) {
+      warn(`Sizes are missing on ${problem}.`);
     }
     if (!flags.nodes && usedBy(Services, "Memory").isUnmeasured) {
       warn("A node does not count the memory of containers: fleet doctor names the cure.");
@@ -65,38 +87,65 @@ const byMemory = <Row extends { MemoryBytes: number | null }>(rows: Row[]): Row[
   rows.sort((a, b) => (b.MemoryBytes ?? 0) - (a.MemoryBytes ?? 0));
 
 /** The texts of the table, and numbers for programs. */
-const figures = (services: readonly ServiceStats[], data: readonly ListedVolume[]) => ({
-  ...serviceCells(services, data),
-  NanoCPUs: usedBy(services, "Cpu").value ?? null,
-  MemoryBytes: usedBy(services, "Memory").value ?? null,
-  DiskBytes: sizeOfData(dataOf(data, services)).value ?? null,
-});
+function sizeFields(sizes: DiskSizes | undefined) {
+  const kinds = {
+    Data: "data",
+    Copies: "copies",
+    OldData: "kept",
+    Images: "images",
+    Logs: "logs",
+    Sum: "sum",
+  } as const;
+  return Object.fromEntries(
+    Object.entries(kinds).flatMap(([field, kind]) => [
+      [field, sizes ? amountText(sizes[kind], bytesText) : "?"],
+      [`${field}Bytes`, sizes?.[kind].value ?? null],
+    ]),
+  );
+}
 
-/** The nodes on which these services run or have data. */
-function nodesOf(services: readonly ServiceStats[], data: readonly ListedVolume[]): string[] {
-  const places = [...services.flatMap(({ Nodes }) => Nodes), ...dataOf(data, services)];
+const namesOf = (services: readonly ServiceStats[]): string[] => services.map(({ Name }) => Name);
+
+function figures(services: readonly ServiceStats[], parts: readonly DiskPart[]) {
+  const sizes = sizesOfServices(parts, namesOf(services));
+  return {
+    ...serviceCells(services, parts),
+    ...sizeFields(sizes),
+    NanoCPUs: usedBy(services, "Cpu").value ?? null,
+    MemoryBytes: usedBy(services, "Memory").value ?? null,
+    DiskBytes: sizes.sum.value ?? null,
+  };
+}
+
+/** The nodes on which these services run or take room. */
+function nodesOf(services: readonly ServiceStats[], parts: readonly DiskPart[]): string[] {
+  const places = [
+    ...services.flatMap(({ Nodes }) => Nodes),
+    ...partsOfServices(parts, namesOf(services)),
+  ];
   const missing = services.flatMap(({ Missing }) => Missing);
   return [...new Set([...places.map(({ Node }) => Node), ...missing])].sort();
 }
 
-const appRows = (all: readonly ServiceStats[], data: readonly ListedVolume[]) =>
+const appRows = (all: readonly ServiceStats[], parts: readonly DiskPart[]) =>
   [...Map.groupBy(all, ({ App }) => App)].map(([App, services]) => (
-    { App, Nodes: nodesOf(services, data).join(","), ...figures(services, data) }
+    { App, Nodes: nodesOf(services, parts).join(","), ...figures(services, parts) }
   ));
 
-function serviceRows(service: ServiceStats, data: readonly ListedVolume[]) {
-  const nodes = nodesOf([service], data);
+function serviceRows(service: ServiceStats, parts: readonly DiskPart[]) {
+  const nodes = nodesOf([service], parts);
   return (nodes.length > 0 ? nodes : [""]).map((Node) => {
     const isHere = (one: { Node: string }) => one.Node === Node;
     const Missing = service.Missing.filter((name) => name === Node);
     const here = { ...service, Nodes: service.Nodes.filter(isHere), Missing };
-    return { Service: service.Name, Node, ...figures([here], data.filter(isHere)) };
+    return { Service: service.Name, Node, ...figures([here], parts.filter(isHere)) };
   });
 }
 
-const nodeRow = (node: NodeStats) => ({
+const nodeRow = (node: NodeStats, disks: DiskUseAnswer) => ({
   Node: node.Name,
   ...nodeCells(node),
+  ...sizeFields(disks.Nodes.find(({ Node }) => Node === node.Name)?.Sizes),
   NanoCPUs: node.Used?.Cpu ?? null,
   MemoryBytes: node.Used?.Memory ?? null,
   DiskBytes: node.Used?.Disk ?? null,

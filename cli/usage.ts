@@ -8,10 +8,10 @@ import {
   usedBy,
 } from "@/src/features/history/model/stats.ts";
 import {
-  dataOf,
-  type ListedVolume,
-  sizeOfData,
-} from "@/src/features/volumes/inventory/volume_list.model.ts";
+  type DiskPart,
+  type DiskUseAnswer,
+  sizesOfServices,
+} from "@/src/features/volumes/listing/disk_use.model.ts";
 import type { ListOptions, ListShape } from "./render/list.ts";
 import { bytesText } from "./render/text.ts";
 import type { VerbContext } from "./verb.ts";
@@ -24,13 +24,13 @@ const percent = (cpu: number): string => `${(cpu / 1e7).toFixed(1)}%`;
 
 export function serviceCells(
   services: readonly ServiceStats[],
-  data?: readonly ListedVolume[],
+  parts?: readonly DiskPart[],
 ): Cells {
-  const own = data && dataOf(data, services);
+  const sizes = parts && sizesOfServices(parts, services.map(({ Name }) => Name));
   return {
     CPU: amountText(usedBy(services, "Cpu"), percent),
     Memory: amountText(usedBy(services, "Memory"), bytesText),
-    Disk: !own ? "?" : own.length === 0 ? "-" : amountText(sizeOfData(own), bytesText),
+    Disk: sizes ? amountText(sizes.sum, bytesText) : "?",
   };
 }
 
@@ -44,9 +44,9 @@ export function nodeCells(node: NodeStats | undefined): Cells {
   };
 }
 
-/** The nodes read all folders for this, which can take 15 s. */
-export const measureData = async (client: ApiClient): Promise<readonly ListedVolume[]> =>
-  (await client.get<{ Volumes: ListedVolume[] }>("/fleet/volumes")).Volumes;
+/** The nodes read all folders for this, which can take 25 s. */
+export const measureDisks = (client: ApiClient): Promise<DiskUseAnswer> =>
+  client.get<DiskUseAnswer>("/fleet/disk-use");
 
 export interface ListUsage {
   /** Adds the fields to a list, and its columns to the table before the column `before`. */
@@ -65,14 +65,14 @@ export async function listUsage(
   of: "services" | "nodes",
 ): Promise<ListUsage> {
   const isShown = format === "table" && !quiet && env.stdout.isTTY;
-  const [stats, data] = await Promise.all([
+  const [stats, disks] = await Promise.all([
     /\.(CPU|Memory|Disk)\b/.test(format)
       ? client.get<Stats>("/fleet/stats")
       // A list must also work if the nodes cannot be measured.
       : isShown
       ? client.get<Stats>("/fleet/stats", { query: { quick: true } }).catch(() => undefined)
       : undefined,
-    of === "services" && /\.Disk\b/.test(format) ? measureData(client) : undefined,
+    of === "services" && /\.Disk\b/.test(format) ? measureDisks(client) : undefined,
   ]);
   return {
     shape(shape, before = "") {
@@ -82,7 +82,8 @@ export async function listUsage(
       columns.splice(at, 0, "CPU", "Memory", ...(of === "nodes" ? ["Disk"] : []));
       return { ...shape, columns, headers: { ...shape.headers, ...USAGE_HEADERS } };
     },
-    ofServices: (belongs) => stats ? serviceCells(stats.Services.filter(belongs), data) : {},
+    ofServices: (belongs) =>
+      stats ? serviceCells(stats.Services.filter(belongs), disks?.Parts) : {},
     ofNode: (id) => stats ? nodeCells(stats.Nodes.find(({ ID }) => ID === id)) : {},
   };
 }

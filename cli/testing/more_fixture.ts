@@ -1,3 +1,4 @@
+import { type DiskPart, sizesOfParts } from "@/src/features/volumes/listing/disk_use.model.ts";
 import type { DeployAnswer } from "@/src/features/stacks/request/request.model.ts";
 import type {
   StackDetails,
@@ -106,6 +107,14 @@ const MOVED = {
   Bytes: 1_073_741_824,
   LastBytes: 2_097_152,
 };
+const DISK_PARTS: DiskPart[] = [
+  { Kind: "data", Node: "h1", Services: ["shop_web"], Bytes: 2 ** 28 },
+  { Kind: "kept", Node: "h1", Services: ["shop_web"], Bytes: 2 ** 29 },
+  { Kind: "images", Node: "h1", Services: ["shop_web"], Bytes: 2 ** 26 },
+  { Kind: "logs", Node: "h1", Services: ["shop_web"], Bytes: 2 ** 20 },
+  { Kind: "copies", Node: "h1", Services: ["db"], Bytes: 2 ** 27 },
+  { Kind: "data", Node: "h3", Services: ["db"] },
+];
 const VOLUME = {
   Name: "db_data",
   Node: "h2",
@@ -216,6 +225,11 @@ const ROUTES: Readonly<Record<string, unknown>> = {
         Missing: ["h3"],
       },
     ],
+  },
+  "GET /fleet/disk-use": {
+    Parts: DISK_PARTS,
+    Nodes: [{ Node: "h1", Sizes: sizesOfParts(DISK_PARTS.filter(({ Node }) => Node === "h1")) }],
+    Problems: ["h3: it is down"],
   },
   "GET /fleet/history": [{
     ...{ ID: "h1", Time: "2026-11-20T03:00:00Z", Until: "2026-11-20T03:04:00Z", Count: 3 },

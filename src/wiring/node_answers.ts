@@ -22,7 +22,7 @@ import {
 import { type EngineFolders, imageFolder } from "../adapters/docker/image_folder.ts";
 import type { SavedLogs } from "../adapters/docker/saved_logs.ts";
 import { freezeOf } from "../adapters/health/frozen_engine.ts";
-import { diskUses } from "../adapters/health/disk_use.ts";
+import { containerUses, diskUses } from "../adapters/health/disk_use.ts";
 import type { DayRecorder } from "../adapters/health/day_recorder.ts";
 import { UsageMeter } from "../adapters/health/usage_meter.ts";
 import { realClock } from "../adapters/host/real_clock.ts";
@@ -168,6 +168,7 @@ export function kernelCalls(parts: Parts): NodeCalls {
     "day": ({ service }) => day.of(service),
     "dashboard": (login) => ({ URL: dashboardLink(parts.uiLinks(), login) }),
     "usage": ({ quick }) => usage.now(quick === 1),
+    "container-disk": (_, { signal }) => containerUses(engine, options.dataDir, signal),
     "has-container": async ({ name }, { signal }) => {
       const path = `/containers/${encodeURIComponent(name)}/json`;
       const found = await engineFind<Inspection & { Name?: string }>(engine, path, signal);

@@ -6,6 +6,7 @@ import type { NodeRow } from "@/src/api/ui/rows.ts";
 import { Bar, Dot, Empty, Facts, Labels, Title } from "../parts/basics.tsx";
 import { DayCharts } from "../parts/day_charts.tsx";
 import { TaskTable } from "../parts/task_table.tsx";
+import { DiskUse } from "../parts/usage.tsx";
 import { Problems } from "../parts/attention.tsx";
 import { useProblems } from "../problems.ts";
 import { nodeState } from "../states.ts";
@@ -123,6 +124,9 @@ export function Node({ id, asked }: { id: string; asked: string }) {
           />
         </section>
       </div>
+      {!isLimited() && (
+        <DiskUse pick={({ Nodes }) => Nodes.find(({ Node }) => Node === node.name)?.Sizes} />
+      )}
       <DayCharts of="node" id={id} />
       <section class="card">
         <h2>Tasks</h2>

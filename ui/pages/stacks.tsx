@@ -1,3 +1,4 @@
+import { sizesOfServices } from "@/src/features/volumes/listing/disk_use.model.ts";
 import { SquareTerminal } from "lucide";
 import type { ServiceRow } from "@/src/api/ui/rows.ts";
 import { isOperator, mayDeploy, mayMaintain, send } from "../api.ts";
@@ -10,7 +11,7 @@ import { currentFile, type StackRow } from "../stack_rows.ts";
 import { Repos } from "../repos/repos.tsx";
 import { Addresses, AppActions, appFacts, useApps } from "../parts/app_facts.tsx";
 import { Problems } from "../parts/attention.tsx";
-import { USAGE_HEAD, usageCells, useUsage } from "../parts/usage.tsx";
+import { DiskUse, USAGE_HEAD, usageCells, useUsage } from "../parts/usage.tsx";
 import { StackData } from "../backups/stack_data.tsx";
 import { DismissFailover, FailOver } from "./failover.tsx";
 import { RecentHistory } from "./history.tsx";
@@ -162,6 +163,11 @@ export function Stack(
         />
       )}
       <StackData name={name} volumes={stack.volumes} asked={asked} target={version} />
+      {stack.services.length > 0 && (
+        <DiskUse
+          pick={({ Parts }) => sizesOfServices(Parts, stack.services.map(({ name }) => name))}
+        />
+      )}
       {!isUrgent && mayDeploy(name) && record}
       <section class="card">
         <h2>Versions</h2>

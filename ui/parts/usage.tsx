@@ -1,16 +1,21 @@
 import { amountText, type Stats, usedBy } from "@/src/features/history/model/stats.ts";
 import {
-  dataOf,
-  type ListedVolume,
-  sizeOfData,
-} from "@/src/features/volumes/inventory/volume_list.model.ts";
+  DISK_KINDS,
+  type DiskKind,
+  type DiskSizes,
+  type DiskUseAnswer,
+  sizesOfServices,
+} from "@/src/features/volumes/listing/disk_use.model.ts";
+import { useState } from "preact/hooks";
 import { getJson } from "../api.ts";
-import { bytes, cpus } from "../format.ts";
+import { ago, bytes, cpus } from "../format.ts";
 import { useLoaded } from "../hooks.ts";
+import { Facts, Warnings, WhenLoaded } from "./basics.tsx";
 
 const STATS_EVERY_MS = 10_000;
 /** The nodes read all folders to measure them. */
 const SIZES_EVERY_MS = 30 * 60_000;
+const MEASURE_MS = 30_000;
 
 export const USAGE_HEAD = ["CPU", "Memory", "Disk"] as const;
 export type Usage = Readonly<Record<typeof USAGE_HEAD[number], string>>;
@@ -21,13 +26,17 @@ export function useStats() {
 }
 
 /** The sizes outlast a change of page, so that a walk through the pages measures only once. */
-let sizes: { readonly atMs: number; readonly volumes: readonly ListedVolume[] } | undefined;
+let sizes: { readonly atMs: number; readonly answer: DiskUseAnswer } | undefined;
+let measuring: Promise<DiskUseAnswer> | undefined;
 
-async function loadSizes(signal: AbortSignal): Promise<readonly ListedVolume[]> {
-  if (sizes && Date.now() - sizes.atMs < SIZES_EVERY_MS / 6) return sizes.volumes;
-  const { Volumes } = await getJson<{ Volumes: ListedVolume[] }>("/api/fleet/volumes", signal);
-  sizes = { atMs: Date.now(), volumes: Volumes };
-  return Volumes;
+async function loadSizes(): Promise<DiskUseAnswer> {
+  if (sizes && Date.now() - sizes.atMs < SIZES_EVERY_MS / 6) return sizes.answer;
+  // The lists and the card of one page share one request.
+  measuring ??= getJson<DiskUseAnswer>("/api/fleet/disk-use", AbortSignal.timeout(MEASURE_MS))
+    .finally(() => measuring = undefined);
+  const answer = await measuring;
+  sizes = { atMs: Date.now(), answer };
+  return answer;
 }
 
 /** Returns a function that says what some services use together. */
@@ -40,11 +49,11 @@ export function useUsage(): (services: readonly { id: string; name: string }[]) 
     const own = services.flatMap(({ id }) => byId.get(id) ?? []);
     const isKnown = own.length === services.length;
     const held = data.kind === "there" &&
-      dataOf(data.value, services.map(({ name }) => ({ Name: name })));
+      sizesOfServices(data.value.Parts, services.map(({ name }) => name));
     return {
       CPU: isKnown ? amountText(usedBy(own, "Cpu"), cpus) : unknown(stats),
       Memory: isKnown ? amountText(usedBy(own, "Memory"), bytes) : unknown(stats),
-      Disk: !held ? unknown(data) : held.length === 0 ? "–" : amountText(sizeOfData(held), bytes),
+      Disk: held ? amountText(held.sum, bytes) : unknown(data),
     };
   };
 }
@@ -61,3 +70,38 @@ export const usageCells = (usage: Usage) =>
       {usage[name]}
     </td>
   ));
+
+/** What fills the disks, for the services or the machine that `pick` chooses. */
+export function DiskUse({ pick }: { pick: (answer: DiskUseAnswer) => DiskSizes | undefined }) {
+  const [round, setRound] = useState(0);
+  const loaded = useLoaded(round, loadSizes, SIZES_EVERY_MS);
+  const measureAgain = () => {
+    sizes = undefined;
+    setRound(round + 1);
+  };
+  const rowsOf = (picked: DiskSizes | undefined) =>
+    Object.fromEntries(
+      Object.entries({ ...DISK_KINDS, sum: "Sum" }).map((
+        [kind, title],
+      ) => [title, picked ? amountText(picked[kind as DiskKind], bytes) : "?"]),
+    );
+  return (
+    <section class="card" data-disk-use>
+      <h2>Disk use</h2>
+      <WhenLoaded of={loaded} rows={6}>
+        {(answer) => (
+          <>
+            <Facts rows={rowsOf(pick(answer))} />
+            <Warnings of={answer.Problems} />
+          </>
+        )}
+      </WhenLoaded>
+      {sizes && (
+        <p class="chips">
+          <button type="button" onClick={measureAgain}>Measure again</button>
+          <span class="soft">Measured {ago(sizes.atMs)} ago</span>
+        </p>
+      )}
+    </section>
+  );
+}

@@ -1,12 +1,14 @@
-/** Measures what fills the node's disks. This reads many folders, so only `doctor` asks for it. */
+/** Measures what fills the node's disks. This reads many folders, so it runs only on request. */
 import { existsSync, statfsSync, statSync } from "node:fs";
 import { basename } from "node:path";
 import { STACKS_FOLDER } from "../../model/containers/bind_settings.ts";
-import type { DiskUse, UsedDisk, UseKind } from "../../model/nodes/disk_use.ts";
+import type { ContainerUse, DiskUse, UsedDisk, UseKind } from "../../model/nodes/disk_use.ts";
 import { type EngineApi, engineGet } from "../docker/engine.ts";
 import { type EngineFolders, imageFolder } from "../docker/image_folder.ts";
+import { LABEL } from "../docker/labels.ts";
 
 const MEASURE_MS = 20_000;
+const ENGINE_USAGE = "/system/df?type=image&type=build-cache&type=container";
 
 /** A use, with a folder on its disk. */
 type Found = DiskUse & { readonly folder: string };
@@ -14,7 +16,23 @@ type Found = DiskUse & { readonly folder: string };
 interface EngineUsage {
   readonly LayersSize?: number;
   readonly BuildCache?: readonly { readonly Size: number; readonly Shared: boolean }[] | null;
-  readonly Containers?: readonly { readonly SizeRw?: number; readonly Names?: string[] }[] | null;
+  readonly Containers?: readonly MeasuredContainer[] | null;
+  readonly Images?: readonly MeasuredImage[] | null;
+}
+
+interface MeasuredContainer {
+  readonly Id: string;
+  readonly ImageID?: string;
+  readonly SizeRw?: number;
+  readonly Names?: string[];
+  readonly Labels?: Readonly<Record<string, string>> | null;
+}
+
+interface MeasuredImage {
+  readonly Id: string;
+  readonly Size: number;
+  /** -1 if the engine has not counted it. */
+  readonly SharedSize: number;
 }
 
 export async function diskUses(
@@ -51,18 +69,26 @@ export async function diskUses(
 const sum = (numbers: readonly number[]): number => numbers.reduce((a, b) => a + b, 0);
 
 async function ofFolder(Kind: UseKind, folder: string, signal: AbortSignal): Promise<Found> {
+  const measured = await folderSizes(folder, signal);
+  if (!measured) return { Kind, folder };
+  const [largest] = [...measured.inner].sort(([, a], [, b]) => b - a);
+  return { Kind, folder, Bytes: measured.bytes, Largest: largest?.[0] };
+}
+
+/** The room of a folder, and of each folder in it by its name. Undefined if `du` has no sum. */
+async function folderSizes(folder: string, signal: AbortSignal) {
   try {
     // `-x` leaves out the network file systems that are mounted as volumes.
     const args = ["-x", "-k", "-d", "1", `${folder}/`];
     const du = await new Deno.Command("du", { args, stderr: "null", signal }).output();
     // The last row of a killed du is not the sum.
-    if (du.signal !== null) return { Kind, folder };
+    if (du.signal !== null) return undefined;
     const rows = [...new TextDecoder().decode(du.stdout).matchAll(/^(\d+)\t(.*)$/gm)]
-      .map(([, kib, path]) => ({ bytes: Number(kib) * 1024, name: basename(path!) }));
-    const Bytes = rows.pop()?.bytes;
-    return { Kind, folder, Bytes, Largest: rows.sort((a, b) => b.bytes - a.bytes)[0]?.name };
+      .map(([, kib, path]) => [basename(path!), Number(kib) * 1024] as const);
+    const whole = rows.pop();
+    return whole && { bytes: whole[1], inner: new Map(rows) };
   } catch {
-    return { Kind, folder };
+    return undefined;
   }
 }
 
@@ -78,19 +104,66 @@ async function withContainerName(
 
 /** Images, build cache and containers share one tree of layers, which only the engine can split. */
 async function ofEngine(engine: EngineApi, folder: string, signal: AbortSignal): Promise<Found[]> {
-  const path = "/system/df?type=image&type=build-cache&type=container";
-  const usage = await engineGet<EngineUsage>(engine, path, signal).catch(() => undefined);
+  const usage = await engineGet<EngineUsage>(engine, ENGINE_USAGE, signal).catch(() => undefined);
   if (!usage) {
     return (["images", "build-cache", "containers"] as const).map((Kind) => ({ Kind, folder }));
   }
-  const cache = (usage.BuildCache ?? []).map(({ Size, Shared }) => Shared ? 0 : Size);
   const containers = (usage.Containers ?? [])
     .map(({ SizeRw = 0, Names }) => ({ bytes: SizeRw, name: Names?.[0]?.slice(1) }))
     .sort((a, b) => b.bytes - a.bytes);
   const written = sum(containers.map(({ bytes }) => bytes));
   return [
     { Kind: "images", folder, Bytes: usage.LayersSize ?? 0 },
-    { Kind: "build-cache", folder, Bytes: sum(cache) },
+    { Kind: "build-cache", folder, Bytes: buildCacheBytes(usage) },
     { Kind: "containers", folder, Bytes: written, Largest: containers[0]?.name },
   ];
+}
+
+const buildCacheBytes = ({ BuildCache }: EngineUsage): number =>
+  sum((BuildCache ?? []).map(({ Size, Shared }) => Shared ? 0 : Size));
+
+/** The images, logs and written files of all containers, also of those outside services. */
+export async function containerUses(
+  engine: EngineApi,
+  dataDir: string,
+  cancel: AbortSignal,
+): Promise<ContainerUse[]> {
+  const signal = AbortSignal.any([cancel, AbortSignal.timeout(MEASURE_MS)]);
+  const { DockerRootDir } = await engineGet<EngineFolders>(engine, "/info", signal);
+  const [usage, logs, clusterImages] = await Promise.all([
+    engineGet<EngineUsage>(engine, ENGINE_USAGE, signal),
+    folderSizes(`${DockerRootDir}/containers`, signal),
+    folderSizes(`${dataDir}/images`, signal),
+  ]);
+  const byService = Map.groupBy(
+    usage.Containers ?? [],
+    ({ Labels }) => Labels?.[LABEL.serviceName],
+  );
+  const ofContainers = [...byService].flatMap(([service, containers]): ContainerUse[] => {
+    const Services = service === undefined ? [] : [service];
+    const logBytes = logs && sum(containers.map(({ Id }) => logs.inner.get(Id) ?? 0));
+    return [
+      { Kind: "data", Services, Bytes: sum(containers.map(({ SizeRw = 0 }) => SizeRw)) },
+      { Kind: "logs", Services, ...(logBytes !== undefined && { Bytes: logBytes }) },
+    ];
+  });
+  const images = imagesOfServices(usage);
+  const otherLayers = (usage.LayersSize ?? 0) - sum(images.map(({ Bytes = 0 }) => Bytes));
+  const rest = Math.max(0, otherLayers) + buildCacheBytes(usage) + (clusterImages?.bytes ?? 0);
+  return [...ofContainers, ...images, { Kind: "images", Services: [], Bytes: rest }];
+}
+
+function imagesOfServices({ Images, Containers }: EngineUsage): ContainerUse[] {
+  const users = Map.groupBy(Containers ?? [], ({ ImageID }) => ImageID);
+  return (Images ?? []).flatMap(({ Id, Size, SharedSize }): ContainerUse[] => {
+    const names = (users.get(Id) ?? []).flatMap(({ Labels }) => Labels?.[LABEL.serviceName] ?? []);
+    if (names.length === 0) return [];
+    const SharedBytes = Math.max(0, SharedSize);
+    return [{
+      Kind: "images",
+      Services: [...new Set(names)],
+      Bytes: Size - SharedBytes,
+      SharedBytes,
+    }];
+  });
 }

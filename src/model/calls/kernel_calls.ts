@@ -3,7 +3,7 @@
  * saved logs. Each row declares one call; `node_call.ts` explains the fields.
  */
 import { DayFigures } from "../metrics/day_figures.ts";
-import type { UsedDisk } from "../nodes/disk_use.ts";
+import { ContainerUse, type UsedDisk } from "../nodes/disk_use.ts";
 import { GuardedPort, PortRules } from "../ports/guarded_port.ts";
 import { bool, int, list, num, obj, oneOf, opt, str } from "../json.ts";
 import { callTable, maybe, noArgs, reportOf, UNLIMITED } from "./node_call.ts";
@@ -119,6 +119,13 @@ export const KERNEL_CALLS = callTable({
    * CPU is an average over up to five minutes.
    */
   "usage": { ...figureLimits, args: obj({ quick: opt(int) }), answer: NodeUsage },
+  /** What the images, logs and written files of containers take. The node reads many folders. */
+  "container-disk": {
+    timeoutMs: 30_000,
+    jsonBytes: 1024 * KIB,
+    args: noArgs,
+    answer: list(ContainerUse),
+  },
   "has-container": { ...figureLimits, args: obj({ name: str }), answer: bool },
   /**
    * Lists the logs that the node has saved of removed containers. Every node is asked, so a node

@@ -1,4 +1,5 @@
 /** A node's report on what fills its disks. */
+import { type Infer, int, list, obj, oneOf, opt, str } from "../json.ts";
 
 /**
  * What can fill a node's disks. `aside` is data that fleet has set aside instead of deleting it,
@@ -29,3 +30,16 @@ export interface UsedDisk {
   readonly Paths: readonly string[];
   readonly Uses: readonly DiskUse[];
 }
+
+/** The room that containers take outside their volumes. No two uses have the same bytes. */
+export const ContainerUse = obj({
+  /** `data` is the files that a container has written over its image. */
+  Kind: oneOf(["data", "images", "logs"]),
+  /** The names of the services that need it. */
+  Services: list(str),
+  /** Absent if it was not measured in time. */
+  Bytes: opt(int),
+  /** For an image: its layers that other images have too. They are not in `Bytes`. */
+  SharedBytes: opt(int),
+});
+export type ContainerUse = Infer<typeof ContainerUse>;

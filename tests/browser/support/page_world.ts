@@ -88,6 +88,8 @@ export async function pageWorld(
           ? one(JSON.stringify(usageOf(nodeId)))
           : path.startsWith("volume-sizes")
           ? one(`${JSON.stringify({ Result: { Volumes: sizesOn(nodeId) } })}\n`)
+          : path.startsWith("container-disk") || path.startsWith("copy-sizes")
+          ? one(path.startsWith("copy") ? '{"Result":[]}\n' : "[]")
           : path.startsWith("kept-trees")
           ? one(`${JSON.stringify({ Result: { Trees: kept.get(nodeId) ?? [] } })}\n`)
           : path.startsWith("compose-projects")

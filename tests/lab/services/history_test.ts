@@ -56,7 +56,7 @@ Deno.test("a cluster tells what has happened to an app, and what it uses", async
 
     await t.step("stats has each app and each node", async () => {
       const stats = await fleet("stats");
-      assert.match(stats, /^shop +h1,h2 +[\d.]+% +[\d.]+\w*B +3[\d.]*MiB$/m);
+      assert.match(stats, /^shop +h1,h2 +[\d.]+% +[\d.]+\w*B +[\d.]+MiB +3[\d.]*MiB +0B +0B /m);
       assert.match(stats, /^h2 +[\d.]+% \/ \d+% +[\d.]+\wiB \/ [\d.]+\wiB +[\d.]+\wiB \//m);
     });
 

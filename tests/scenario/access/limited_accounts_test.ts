@@ -177,6 +177,7 @@ Deno.test("a limited account sees all of its own app", async () => {
     "/fleet/audit": '"Name":"blog"',
     "/fleet/repos": '"Name":"both"',
     "/fleet/stats": "blog_web",
+    "/fleet/disk-use": "blog_web",
     "/fleet/stacks/blog/deployments/1": "(hidden) has the name on (hidden), and (hidden) too",
   };
   for (const [path, part] of Object.entries(shown)) {

@@ -306,7 +306,7 @@ Deno.test("a restore leaves the data and the projects of other stacks inside its
   ]);
   const part = world.record().Parts.find(({ Name }) => Name === "/srv/apps")!;
   const spared = (inner: string) =>
-    foldersToSpare(world.store, { stack: "shop", nodeId: "node2" }, { kind: "data", part, inner })
+    foldersToSpare(world.store, { stack: "shop", nodeId: "node2" }, { part, inner })
       .map((folder) => folder.inner);
   assert.deepEqual([spared(""), spared("/wikis")], [["/wiki"], []]);
   assert.throws(() => spared("/wiki/a.txt"), /wiki belongs to wiki_db: restore that app/);

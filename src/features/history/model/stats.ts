@@ -36,7 +36,7 @@ export interface Stats {
 
 /** A figure is undefined if nothing is known of it. With `isPartial`, the true one is higher. */
 export interface Amount {
-  readonly value: number | undefined;
+  readonly value?: number | undefined;
   readonly isPartial: boolean;
   /** Whether a node has answered that it cannot measure this. */
   readonly isUnmeasured?: boolean;

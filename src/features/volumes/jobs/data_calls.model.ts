@@ -101,6 +101,8 @@ export const DATA_CALLS = callTable({
       Volumes: maybe(list(obj({ name: str, bytes: opt(int), createdAt: maybe(str, "") })), []),
     }),
   },
+  /** The room of each newest standby copy. The older ones are kept trees. */
+  "copy-sizes": { timeoutMs, args: obj({}), answer: list(obj({ name: str, bytes: opt(int) })) },
   /** Pulls an image. */
   "volume-image": {
     timeoutMs,

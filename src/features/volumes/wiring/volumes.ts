@@ -180,6 +180,7 @@ export class OwnVolumes {
       "volume-sizes": async ({ names }, { signal }) => ({
         Volumes: await volumes.sizes(signal, names),
       }),
+      "copy-sizes": (_, { signal }) => this.#kept.copySizes(signal),
       "kept-trees": (request, { signal }) => this.#kept.list(request, signal),
       "kept-archive": async ({ name, time, isLeft }, { signal }) => {
         if (!isLeft) return await this.#kept.archive(`${name}@${time}`, signal);

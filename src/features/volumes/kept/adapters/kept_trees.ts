@@ -4,13 +4,19 @@ import { requireProgram } from "@/src/base/installed.ts";
 import { type TarItem, writeTar } from "@/src/base/tar_stream.ts";
 import type { AnswerOf } from "@/src/model/calls/node_call.ts";
 import type { Infer } from "@/src/model/json.ts";
-import { exists } from "../../disks/adapters/folders.ts";
+import { exists, sizeOf } from "../../disks/adapters/folders.ts";
 import type { DATA_CALLS, NodeTree } from "../../jobs/data_calls.model.ts";
 import { type NodeVolumes, SIZE_TIMEOUT_MS } from "../../node_volumes/node_volumes.adapters.ts";
 import { listEmptyData } from "../../set_aside/adapters/empty_data.ts";
 import { checkAsideMounts } from "../../set_aside/adapters/entries.ts";
 import { treeMissing } from "./kept_source.ts";
-import { findLocalTree, idOf, listLocalTrees, type LocalTree } from "./local_trees.ts";
+import {
+  currentCopies,
+  findLocalTree,
+  idOf,
+  listLocalTrees,
+  type LocalTree,
+} from "./local_trees.ts";
 import { LastWrites, withSizes } from "./measure_trees.ts";
 import { treeItems } from "./tree_archive.ts";
 
@@ -34,6 +40,17 @@ export class KeptTrees {
     if (measure === "size") Trees = await withSizes(ownFolder, trees, limit);
     if (measure === "age") Trees = await this.#lastWrites.addTo(trees, signal);
     return { Trees, Empty: listEmptyData(ownFolder).map(({ id }) => id) };
+  }
+
+  /** A size that is not known in time is left out. */
+  async copySizes(signal: AbortSignal): Promise<{ name: string; bytes?: number }[]> {
+    const limit = AbortSignal.any([signal, AbortSignal.timeout(SIZE_TIMEOUT_MS)]);
+    const sizes = [];
+    for (const { name, path } of currentCopies(await this.#ownFolder(signal))) {
+      const bytes = await sizeOf(path, limit) ?? 0;
+      sizes.push(limit.aborted ? { name } : { name, bytes });
+    }
+    return sizes;
   }
 
   /** Returns the ids of the deleted trees. A tree stays while a job replaces its volume's data. */

@@ -100,3 +100,11 @@ function previousCopies(ownFolder: string): LocalTree[] {
     }];
   });
 }
+
+/** The newest standby copies, which are no kept trees. */
+export function currentCopies(ownFolder: string): { name: string; path: string }[] {
+  return dataInStore(ownFolder, "copies").flatMap(({ name, path: folder }) => {
+    const path = currentCopy(folder);
+    return path === undefined ? [] : [{ name, path }];
+  });
+}

@@ -53,7 +53,7 @@ function storedRows(view: View, { drain }: ListQuery): readonly ListedVolume[] {
 }
 
 /** A node that fails is named in `Problems`. */
-async function measuredVolumes(backend: Backend, query: ListQuery, caller: AbortSignal) {
+export async function measuredVolumes(backend: Backend, query: ListQuery, caller: AbortSignal) {
   const { value: stored } = await backend.read((view) => ({
     rows: storedRows(view, query),
     left: leftTrees(view),

@@ -17,11 +17,13 @@ import { read } from "@/src/api/routes/read.ts";
 import { publicRoute, type Route } from "@/src/api/routes/route.ts";
 import { servicesWith } from "../../inventory/core/volume_users.ts";
 import { publicVolume } from "../public_volume.model.ts";
+import { diskUseRoute } from "./disk_use_route.ts";
 import { listRoute } from "./measured_volumes.ts";
 import { backupLookups } from "../../inventory/core/backup_lookups.ts";
 
 export const volumeRoutes: readonly Route[] = [
   listRoute,
+  diskUseRoute,
   /**
    * Returns the volume from the managers' store. The nodes are queried only if the store does not
    * know the volume. This keeps the route cheap, because clients poll it during a move.
