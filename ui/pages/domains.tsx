@@ -1,8 +1,8 @@
 import type { ListedDomain } from "@/src/features/domains/model/listed_domain.ts";
 import { getJson, isOperator, mayDeploy, send } from "../api.ts";
-import { backTo, showPage, useLoaded } from "../hooks.ts";
+import { backTo, showPage, useLoaded, useStore } from "../hooks.ts";
 import { Dialog, Empty, Name, Table, WhenLoaded } from "../parts/basics.tsx";
-import { AddDomain } from "./add_domain.tsx";
+import { EditDomain, RemoveDomain } from "./domain_changes.tsx";
 import { openTo } from "@/src/features/domains/model/open_to.ts";
 import { protectionPath } from "@/src/features/domains/model/protection_path.ts";
 
@@ -10,12 +10,14 @@ const PAGE = "#/domains";
 const LOOK_EVERY_MS = 5_000;
 const SIGNERS = { public: "public", cluster: "of the cluster", own: "your own" } as const;
 
+const CHANGES = { change: "Change…", remove: "Remove…" } as const;
+
 const hostOf = ({ Name: name }: ListedDomain) => name.split("/", 1)[0]!;
 
 /**
  * The page that lists the services' domains. If `asked` is `retry`, the page shows the dialog that
- * orders a new certificate for the host `id`; `add` shows the one for a new domain, and `unprotect`
- * the one that ends the kept protection of the domain `id`.
+ * orders a new certificate for the host `id`; `add` shows the one for a new domain. `change`,
+ * `remove` and `unprotect` act on the domain `id`.
  */
 export function Domains({ id, asked }: { readonly id: string; readonly asked: string }) {
   const loaded = useLoaded(
@@ -23,6 +25,9 @@ export function Domains({ id, asked }: { readonly id: string; readonly asked: st
     (signal) => getJson<readonly ListedDomain[]>("/api/fleet/domains?unused=true", signal),
     LOOK_EVERY_MS,
   );
+  const all = loaded.kind === "there" && mayDeploy() ? loaded.value : undefined;
+  const chosen = all?.find(({ Name, CanChange }) => Name === id && CanChange);
+  const close = () => backTo(PAGE);
   return (
     <>
       <div class="page-head">
@@ -48,17 +53,14 @@ export function Domains({ id, asked }: { readonly id: string; readonly asked: st
             )
             : <List domains={domains} />}
       </WhenLoaded>
-      {asked === "add" && mayDeploy() && loaded.kind === "there" && (
-        <AddDomain
-          domains={loaded.value.filter(({ IsUnused }) => !IsUnused)}
-          onClose={() => backTo(PAGE)}
-        />
-      )}
+      {asked === "add" && all && <EditDomain all={all} onClose={close} />}
+      {asked === "change" && chosen && <EditDomain domain={chosen} all={all!} onClose={close} />}
+      {asked === "remove" && chosen && <RemoveDomain domain={chosen} onClose={close} />}
       {asked === "unprotect" && mayDeploy() && (
         <Dialog
           title={`Protection of ${id}`}
           confirm="End protection"
-          onClose={() => backTo(PAGE)}
+          onClose={close}
           onConfirm={() => send("DELETE", `/api${protectionPath(id)}`)}
         >
           <p class="plan">
@@ -71,7 +73,7 @@ export function Domains({ id, asked }: { readonly id: string; readonly asked: st
         <Dialog
           title={`Certificate of ${id}`}
           confirm="Order now"
-          onClose={() => backTo(PAGE)}
+          onClose={close}
           onConfirm={() => send("POST", `/api/fleet/domains/${encodeURIComponent(id)}/retry`)}
         >
           <p class="plan">
@@ -85,6 +87,7 @@ export function Domains({ id, asked }: { readonly id: string; readonly asked: st
 }
 
 function List({ domains }: { readonly domains: readonly ListedDomain[] }) {
+  const services = useStore().tables.service;
   return (
     <Table caption="Domains" head={["Domain", "Leads to", "Open to", "Certificate", "", ""]}>
       {domains.map((domain) => {
@@ -102,6 +105,16 @@ function List({ domains }: { readonly domains: readonly ListedDomain[] }) {
             <td>{Signer && `${SIGNERS[Signer]}, until ${Until.slice(0, 10)}`}</td>
             <td>{Problem && <span class="wrong">{Problem}</span>}</td>
             <td class="actions">
+              {domain.CanChange && mayDeploy(services.get(ServiceID)?.stack) &&
+                Object.entries(CHANGES).map(([action, label]) => (
+                  <button
+                    key={action}
+                    type="button"
+                    onClick={() => showPage(`${PAGE}/${action}/${encodeURIComponent(name)}`)}
+                  >
+                    {label} <span class="hidden-text">{name}</span>
+                  </button>
+                ))}
               {mayDeploy() && domain.IsKept && (
                 <button
                   type="button"

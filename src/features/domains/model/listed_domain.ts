@@ -38,6 +38,8 @@ export interface ListedDomain {
   readonly IsKept?: true;
   /** No service has the name now. `Service` had it last, and the protection waits for the next. */
   readonly IsUnused?: true;
+  /** The dashboard can change and remove it. Only the list of the API has this. */
+  readonly CanChange?: true;
   /** Who signed the domain's certificate; absent without a certificate. */
   readonly Signer?: typeof SIGNERS[number];
   readonly Until?: string;

@@ -18,6 +18,12 @@ import { checkConfirmed, watchAccess } from "../enforced_access.handlers.ts";
 import { closedPortsRoute, servedRoute } from "./served.ts";
 import { seenBy, withoutHiddenNames } from "@/src/api/sight/narrowed_view.ts";
 import type { Person } from "@/src/model/access/person.ts";
+import { lookUp } from "@/src/api/routes/lookup.ts";
+import { checkStack } from "@/src/core/access/changes.ts";
+import { STACK_LABEL } from "@/src/core/data/location/task_data.ts";
+import { canChange, checkNewLogin, planDomainChange } from "../core/domain_change.ts";
+import { loginHash } from "../login_hash.handlers.ts";
+import { DomainRequest } from "../model/domain_change.ts";
 
 const SettingsBody = obj({
   Email: opt(str),
@@ -43,6 +49,28 @@ export const domainRoutes: readonly Route[] = [
         ...ownDomains(view, person),
         ...query.unused ? unusedDomains(view, person) : [],
       ]),
+  }),
+  /** The client deploys the answer, in the app's file or in the service's labels. */
+  route("POST /fleet/domains/plan", "Plan a change of a service's domain", {
+    right: "deploy",
+    sight: "route",
+    dashboard: "operator",
+    body: [DomainRequest, "domain"],
+    async serve(c, { own, person, body }) {
+      const { Login, EndsLogins } = body;
+      if (Login) checkNewLogin(Login);
+      const withoutNew = EndsLogins ? "" : undefined;
+      const logins = Login ? `${Login.Name}:${await loginHash(Login.Password)}` : withoutNew;
+      return await read(c, own, (view) => {
+        const service = view.get(
+          "service",
+          lookUp(seenBy(view, person), "service", body.ServiceID).ID,
+        )!;
+        const { Name, Labels } = service.Spec;
+        if (person) checkStack(person, Labels?.[STACK_LABEL] ?? "", `the service ${Name}`);
+        return planDomainChange(view, service, body, logins);
+      });
+    },
   }),
   route("DELETE /fleet/domains/:host/protection", "End the protection that no label names", {
     right: "deploy",
@@ -110,7 +138,10 @@ export const domainRoutes: readonly Route[] = [
 
 /** The state of a domain needs the whole store, because it depends on the cluster's proxy. */
 function ownDomains(view: View, person: Person | undefined): ListedDomain[] {
-  const all = listDomains(view, Date.now());
+  const all = listDomains(view, Date.now()).map((domain): ListedDomain => {
+    const service = view.get("service", domain.ServiceID);
+    return service && canChange(service, domain.Name) ? { ...domain, CanChange: true } : domain;
+  });
   if (!person?.hideOthers) return all;
   const seen = seenBy(view, person);
   const own = all.filter(({ ServiceID }) => seen.get("service", ServiceID));
