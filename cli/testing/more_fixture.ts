@@ -113,7 +113,8 @@ const DISK_PARTS: DiskPart[] = [
   { Kind: "images", Node: "h1", Services: ["shop_web"], Bytes: 2 ** 26 },
   { Kind: "logs", Node: "h1", Services: ["shop_web"], Bytes: 2 ** 20 },
   { Kind: "copies", Node: "h1", Services: ["db"], Bytes: 2 ** 27 },
-  { Kind: "data", Node: "h3", Services: ["db"] },
+  ...(["data", "copies", "kept", "images", "logs"] as const)
+    .map((Kind) => ({ Kind, Node: "h3", Services: ["db", "shop_web"] })),
 ];
 const VOLUME = {
   Name: "db_data",

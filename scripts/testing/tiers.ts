@@ -11,6 +11,8 @@ const RELEASE_TESTS: readonly string[] = [
   "browser/dashboard",
   "browser/dashboard_apps",
   "browser/dashboard_changes",
+  // CI has the managers' answers in tests/scenario.
+  "browser/dashboard_data",
   "browser/dashboard_devices",
   "browser/dashboard_faults",
   // CI has the page in the simulator of promises.

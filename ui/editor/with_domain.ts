@@ -1,5 +1,5 @@
 /** Writes a change of a domain into an app's compose files, and keeps their comments. */
-import { type Document, isMap, isScalar, isSeq, parseDocument } from "yaml";
+import { type Document, isMap, isScalar, isSeq, parseDocument, Scalar } from "yaml";
 import {
   type DomainChange,
   entryOf,
@@ -14,6 +14,9 @@ const parse = (text: string) => parseDocument(text, { schema: "failsafe", merge:
 const spellings = (label: string) => [label, `io.${label}`];
 /** Compose reads a single `$` as the start of a variable. */
 const escaped = (text: string | undefined) => text?.split("$").join("$$");
+
+/** Without quotes, an empty value would be null. */
+const emptyText = () => Object.assign(new Scalar(""), { type: Scalar.QUOTE_DOUBLE });
 
 /** One service in one file. */
 class FileService {
@@ -54,7 +57,7 @@ class FileService {
     } else {
       const key = spellings(name).find((key) => this.#file.hasIn([...path, key])) ?? name;
       if (value === undefined) this.#file.deleteIn([...path, key]);
-      else this.#file.setIn([...path, key], value);
+      else this.#file.setIn([...path, key], value || emptyText());
     }
     // A label that the service gets from an anchor cannot be removed here.
     if (this.label(name) !== value) throw this.byHand();

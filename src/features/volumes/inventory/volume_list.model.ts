@@ -1,5 +1,4 @@
 /** The rows of `GET /fleet/volumes`, which `fleet volume ls` and the dashboard show. */
-import { type Amount, amount } from "@/src/features/history/model/stats.ts";
 import type { CopyPlan, MoveResult, Volume, VolumeMove } from "@/src/model/data/volume.ts";
 import type { BackupCheck, VolumeJob } from "@/src/model/data/volume_backup.ts";
 
@@ -107,15 +106,3 @@ export interface ResultSummary {
 
 /** A volume's record as the API shows it. */
 export type ShownVolume = Omit<Volume, "Job" | "Reserved"> & { readonly Job?: VolumeJob };
-
-/** The volumes and folders that these services need, also while they are stopped. */
-export function dataOf(all: readonly ListedVolume[], services: readonly { Name: string }[]) {
-  const names = new Set(services.map(({ Name }) => Name));
-  return all.filter(({ Slots = [], Tasks, Missing, Removed }) =>
-    !Missing && !Removed &&
-    [...Slots, ...Tasks].some((slot) => names.has(slot.slice(0, slot.lastIndexOf("."))))
-  );
-}
-
-export const sizeOfData = (data: readonly ListedVolume[]): Amount =>
-  amount(data.flatMap(({ Bytes }) => Bytes ?? []), data.some(({ Bytes }) => Bytes === undefined));
