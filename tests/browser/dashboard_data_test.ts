@@ -147,7 +147,6 @@ async function showDiskUse(page: Page, h1: HomeHost): Promise<void> {
     shop = JSON.parse(rows.find((row) => row.includes('"App":"shop"'))!);
     return shop.CopiesBytes! > 0;
   }, TIMEOUT_MS);
-  console.log(await h1.sh("fleet stats; fleet stats shop"));
   const sizes = ["Data", "Copies", "OldData", "Images", "Logs"].map((kind) =>
     shop[`${kind}Bytes`]!
   );

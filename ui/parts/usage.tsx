@@ -97,8 +97,8 @@ export function DiskUse({ pick }: { pick: (answer: DiskUseAnswer) => DiskSizes |
         )}
       </WhenLoaded>
       {sizes && (
-        <p class="chips">
-          <button type="button" onClick={measureAgain}>Measure again</button>
+        <p>
+          <button type="button" onClick={measureAgain}>Measure again</button>{" "}
           <span class="soft">Measured {ago(sizes.atMs)} ago</span>
         </p>
       )}
