@@ -1,4 +1,5 @@
 /** Lets a test hold or fail the leader's calls to nodes, and its writes to the store. */
+import { abortable } from "@/src/base/abortable.ts";
 import type { Leader } from "@/src/roles/manager/cluster_work.ts";
 
 type Calls = Pick<Leader, "ask" | "perform">;
@@ -15,13 +16,14 @@ export class LeaderCalls {
       ask: (nodeId, path, signal) => {
         const [call, query] = path.split("?");
         const what = `${nodeId} ${call} ${new URLSearchParams(query).get("step") ?? ""}`.trim();
-        return this.#pass(what, false, () => ask(nodeId, path, signal));
+        const held = this.before(what, false);
+        const send = () => ask(nodeId, path, signal);
+        return held ? abortable(held, signal).then(send) : send();
       },
-      perform: (method, args) => this.#pass(method, true, () => perform(method, args)),
+      perform: (method, args) => {
+        const write = () => perform(method, args);
+        return this.before(method, true)?.then(write) ?? write();
+      },
     };
-  }
-
-  #pass<T>(what: string, isWrite: boolean, call: () => Promise<T>): Promise<T> {
-    return this.before(what, isWrite)?.then(call) ?? call();
   }
 }

@@ -12,6 +12,8 @@ import { SHOP } from "../volumes/stack_data_world.ts";
 import { JOB_CASES, type JobCase, type JobContract } from "./job_kinds.ts";
 
 const MAX_SECONDS = 900;
+/** The time for the way back of a cancelled job. */
+const CANCEL_SECONDS = 15;
 /** The time in which tasks start again after a job. */
 const SETTLE_SECONDS = 8;
 /** How long nodes do not answer after a power cut, although a manager leads again. */
@@ -36,9 +38,9 @@ async function pass(job: JobCase, seconds: number, isOver = () => false): Promis
 }
 
 /** Returns the state once all jobs have ended, and checks that they have left nothing behind. */
-async function finalState(job: JobCase, point: string): Promise<string> {
+async function finalState(job: JobCase, point: string, seconds = MAX_SECONDS): Promise<string> {
   const { store } = job.world;
-  await pass(job, MAX_SECONDS, () => openSteps(store).length === 0);
+  await pass(job, seconds, () => openSteps(store).length === 0);
   await pass(job, SETTLE_SECONDS);
   assert.deepEqual(openSteps(store), [], point);
   assert.deepEqual([...store.all("volume")].filter(reservationOf), [], point);
@@ -129,9 +131,11 @@ for (const [name, contract] of Object.entries(JOB_CASES)) {
         const held = await holdAt(job, point);
         const outcomes = await job.world.ask<CancelOutcome[]>(`${SHOP}/jobs/cancel`, {});
         assert.equal(outcomes.length, contract.cancelled ? 1 : 0, point);
-        held.resolve();
-        const state = await finalState(job, point);
-        if (outcomes[0]?.Outcome === "cancelled") assert.match(state, contract.cancelled!, point);
+        const isCancelled = outcomes[0]?.Outcome === "cancelled";
+        // A cancelled job must end although its node never answers.
+        if (!isCancelled || !point.includes("/ node")) held.resolve();
+        const state = await finalState(job, point, isCancelled ? CANCEL_SECONDS : MAX_SECONDS);
+        if (isCancelled) assert.match(state, contract.cancelled!, point);
         else assert.equal(state, contract.done, point);
       }
     });
