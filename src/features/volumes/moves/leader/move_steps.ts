@@ -54,6 +54,9 @@ const RETRY_MS = 2_000;
 /** An interrupted copy pass resumes where it stopped. */
 const LIMITS: JobLimits = { attempts: 10, retryMs: RETRY_MS, stopMs: 60_000 };
 
+/** Moves share disks and the network. Further jobs wait without a time limit, and their tasks run. */
+const MAX_MOVING = 8;
+
 const PROGRESS_MS = 2_000;
 
 /** The volumes and folders that move together from one node. */
@@ -90,8 +93,7 @@ interface RunningMove extends StoredMove, Omit<MoveRun, "moves">, JobLink {
 type Sources = readonly RunningMove[];
 
 export const moveJob: JobKind<MoveRun, Sources> = {
-  // Moves share disks and the network. Further jobs wait without a time limit, and their tasks run.
-  maxAtOnce: 8,
+  maxAtOnce: MAX_MOVING,
   retryMs: RETRY_MS,
   open: ({ moves, ...run }) =>
     moves.map((stored) => ({
