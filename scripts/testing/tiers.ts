@@ -45,6 +45,8 @@ const RELEASE_TESTS: readonly string[] = [
   "guides/lab",
   // CI has real socket activation in activation_test.ts, and live-restore in home/engine_stop.
   "home/engine_service",
+  // CI has the plan, the job and the folder in tests/scenario/clones, and links in a unit test.
+  "home/clones",
   // CI has these rules in tests/scenario/cluster/returning_nodes_test.ts.
   "home/frozen",
   // CI has the quick start, and the compose files of all guides in tests/architecture.

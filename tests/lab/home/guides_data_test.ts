@@ -84,6 +84,7 @@ function eventsOf(server: HomeServer, reader: GuideReader): Events {
         /error +feeds_db: waits for volume/.test((await h1.try("fleet doctor --quiet")).stdout);
       await until("the database waits for its data", waits, 180_000, 2_000);
     },
+    "PostgreSQL 18 is out": () => reader.publish("postgres:18"),
     "the app runs": () => untilRows(h1),
     "a second manager is lost": async () => {
       await join("h3", "manager");

@@ -8,7 +8,6 @@ import { runningJobs } from "@/src/core/control/jobs.ts";
 import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
 import type { CancelOutcome } from "@/src/features/jobs/listed_job.model.ts";
 import type { View } from "@/src/model/view.ts";
-import { SHOP } from "../volumes/stack_data_world.ts";
 import { JOB_CASES, type JobCase, type JobContract } from "./job_kinds.ts";
 
 const MAX_SECONDS = 900;
@@ -129,7 +128,8 @@ for (const [name, contract] of Object.entries(JOB_CASES)) {
       for (const point of points) {
         using job = await contract.setUp();
         const held = await holdAt(job, point);
-        const outcomes = await job.world.ask<CancelOutcome[]>(`${SHOP}/jobs/cancel`, {});
+        const path = `/fleet/stacks/${contract.stack ?? "shop"}/jobs/cancel`;
+        const outcomes = await job.world.ask<CancelOutcome[]>(path, {});
         assert.equal(outcomes.length, contract.cancelled ? 1 : 0, point);
         const isCancelled = outcomes[0]?.Outcome === "cancelled";
         // A cancelled job must end although its node never answers.

@@ -35,6 +35,8 @@ export interface JobContract {
   readonly cancelled?: RegExp;
   /** The refusal of the second job. Without it, both jobs must end. */
   readonly busy?: RegExp;
+  /** The stack that has the job, if that is not `shop`. */
+  readonly stack?: string;
 }
 
 type DataWorld = Awaited<ReturnType<typeof stackDataWorld>>;
@@ -121,6 +123,22 @@ function restart(world: AppWorld): Promise<unknown> {
   return world.ask("/fleet/operations", { Kind: "restart", Services });
 }
 
+function cloneCase(source: (world: DataWorld) => object): JobContract {
+  const start = (world: DataWorld) =>
+    world.ask(`${SHOP}/clone`, { Name: "trial", ...source(world) });
+  const state = ({ store }: DataWorld): string => {
+    const tables = ["service", "secret", "network", "volume", "stack"] as const;
+    return tables.filter((table) => JSON.stringify([...store.all(table)]).includes("trial")).join();
+  };
+  return {
+    setUp: onData({ start, startSecond: start, state }),
+    stack: "trial",
+    done: "service,secret,network,volume,stack",
+    cancelled: /^$/,
+    busy: /trial exists already/,
+  };
+}
+
 const OF_DATA = { done: "done", cancelled: /^it was cancelled$/, busy: /runs already: wait/ };
 const BEING_UPDATED = /shop is (being updated|stopped for an update).*fleet stack cancel shop/;
 const NOT_UPDATED = /^(unchanged|undone): version 1 on data of 1 with all rows$/;
@@ -166,6 +184,8 @@ export const JOB_CASES: Readonly<Record<string, JobContract>> = {
       state: (world) => resultText(db(world).LastRestore),
     }),
   },
+  "the clone of an app": cloneCase(() => ({})),
+  "the clone of a backup": cloneCase(({ backups }) => ({ Backup: backups[0]!.ID })),
   "the move of a stack": {
     setUp: onData({ start: (world) => world.ask(`${SHOP}/move`, { Node: "h1" }), state: homes }),
     done: "node1 node1 node1",

@@ -98,6 +98,8 @@ export class World implements AsyncDisposable {
   readonly engine = new FakeEngine();
   /** What the node answers when it is asked about its proxy's logins and allowed addresses. */
   proxyAccess: () => unknown = () => [];
+  /** The node's answers to further calls, by their names. */
+  readonly answers = new Map<string, unknown>();
   isSilent = false;
   /** Whether the cluster's store of images has no room. */
   isFull = false;
@@ -127,7 +129,8 @@ export class World implements AsyncDisposable {
       exchange: async ({ path }) => {
         if (this.isSilent) throw new FleetError("unavailable", "no answer");
         const Result = await this.#answer(new URL(`http://h1/${path}`));
-        const answer = path === "proxy-access" ? this.proxyAccess() : { Result };
+        const inLines = path.startsWith("usage") ? Result : { Result };
+        const answer = path === "proxy-access" ? this.proxyAccess() : inLines;
         const body = new Response(`${JSON.stringify(answer)}\n`).body!;
         return answerConnection({ status: 200, contentType: "text/plain", body });
       },
@@ -161,6 +164,7 @@ export class World implements AsyncDisposable {
   }
 
   #answer({ pathname, searchParams }: URL): unknown {
+    if (this.answers.has(pathname.slice(1))) return this.answers.get(pathname.slice(1));
     if (pathname === "/find-image") {
       const isKnown = this.otherImage === "here" || searchParams.get("asksRegistry") === "true";
       return isKnown ? this.otherImage : "nowhere";
@@ -209,7 +213,7 @@ export class World implements AsyncDisposable {
         advanceOperations({ tx, newId });
       });
     }
-    if (/^(stack|service)\./.test(method)) {
+    if (/^(stack|service|clone)\./.test(method)) {
       for (const name of this.change(settle)) if (!this.disk.has(name)) this.put(name);
     }
     return result;

@@ -28,8 +28,12 @@ import { RepositoryChecks } from "@/src/features/backups/checks/leader/run_check
 import { readProject } from "@/src/core/stack/load/pasted_project.ts";
 import { OWN_LEVELS } from "@/src/model/upgrade/format.ts";
 import { jobOfStack } from "@/src/features/backups/records/model/data_job.ts";
+import { deleteLeftovers } from "@/src/features/clones/removal/delete_leftovers.leader.ts";
 
 export const SHOP = "/fleet/stacks/shop";
+
+/** The memory of each node. */
+export const MEMORY_BYTES = 2 ** 30;
 
 export function shopFile(image = "app:1", more: object = {}): string {
   return JSON.stringify({
@@ -59,11 +63,20 @@ export async function stackDataWorld(beforeCall: () => void = () => {}) {
   const answers = new Map<string, (request: unknown) => unknown>();
   /** Why the nodes cannot save these volumes. */
   const flaws = new Map<string, string>();
+  /** By the names of nodes. */
+  const usedMemory = new Map<string, number>();
   const moments = new Map(["h1", "h2", "h3"].map((name) => [name, new Moments()]));
   const disk = new FakeDisk();
   let [snapshots, text] = [0, ""];
   const newSnapshot = () => String(++snapshots).padStart(8, "a");
+  const usageOf = (nodeId: string) => {
+    const Memory = usedMemory.get(nodeId.replace("node", "h")) ?? 0;
+    const { body } = Response.json({ Cpu: 0, Memory, Disk: 0, DiskTotal: 1, Services: [] });
+    return { status: 200, contentType: "application/json", body: body! };
+  };
   const answer = (nodeId: string, path: string, signal: AbortSignal) =>
+    path.startsWith("usage") ? usageOf(nodeId) : answerInLines(nodeId, path, signal);
+  const answerInLines = (nodeId: string, path: string, signal: AbortSignal) =>
     resultLines(async (say) => {
       beforeCall();
       const node = nodeId.replace("node", "h");
@@ -95,7 +108,9 @@ export async function stackDataWorld(beforeCall: () => void = () => {}) {
       if (what === "project-write") return { written: [] };
       if (what === "update-image") return [];
       if (what === "backup-stacks") return backups.map(({ text: _, ...one }) => one).reverse();
-      if (what === "data-present") return [];
+      if (what === "data-present" || what === "clone-confine") return [];
+      if (what === "volume-sizes") return {};
+      if (what === "kept-trees") return { Trees: [] };
       if (what === "data-offer") {
         return { port: 1, ticket: "", certificate: "", sizes: [], strangers: [] };
       }
@@ -116,8 +131,9 @@ export async function stackDataWorld(beforeCall: () => void = () => {}) {
         backups.push({ ID: newSnapshot(), ...about, ...partial, text });
         return backups.at(-1)!.ID;
       }
-      if (what !== "backup-save") return null;
-      const meet = request.moment ? moments.get(node)!.join(request.moment, say) : async () => {};
+      if (what !== "backup-save" && what !== "clone-copy") return null;
+      const moment = request.moment ?? query.get("moment");
+      const meet = moment ? moments.get(node)!.join(moment, say) : async () => {};
       await meet("ready", signal);
       await step("freezes");
       await meet("frozen", signal).finally(() => seen.push(`${node} thaws`));
@@ -132,7 +148,12 @@ export async function stackDataWorld(beforeCall: () => void = () => {}) {
     },
   });
   const machine = (Hostname: string) => ({
-    Description: { Hostname, Levels: OWN_LEVELS, Volumes: {} },
+    Description: {
+      Hostname,
+      Levels: OWN_LEVELS,
+      Volumes: {},
+      Resources: { MemoryBytes: MEMORY_BYTES },
+    },
     Status: { State: "ready" as const, Addr: "10.0.0.1" },
   });
   write((tx) => {
@@ -209,6 +230,7 @@ export async function stackDataWorld(beforeCall: () => void = () => {}) {
     jobs.start(leading.signal);
     runMoves(work, leading.signal);
     runAdoptions(work, leading.signal);
+    deleteLeftovers(work.options, leading.signal);
     if (answers.has("backup-inspect")) {
       new RepositoryChecks(work, jobs).start(leading.signal);
     }
@@ -219,6 +241,7 @@ export async function stackDataWorld(beforeCall: () => void = () => {}) {
     ...{ clock, store, write, ask, deploy, place, lead, seen, before, backups, requests, disk },
     answers,
     flaws,
+    usedMemory,
     backend,
     leaderCalls,
     endDeployments,

@@ -35,6 +35,8 @@ export interface AppStatus {
   readonly Name: string;
   readonly Kind: "stack" | "service";
   readonly State: AppState;
+  /** Set for a clone: its original, the moment of its data, and whether it has a way out. */
+  readonly Clone?: { readonly Of: string; readonly At: string; readonly IsOpen: boolean };
   /** The service that does not run, and the cause as its node or the scheduler gives it. */
   readonly Trouble?: { readonly Service: string; readonly Reason: string };
   /** Its errors and warnings, never empty. The first one explains `State`. */

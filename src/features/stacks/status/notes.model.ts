@@ -48,6 +48,7 @@ export const noteText = ({ topic, needsTopic, text }: Note): string =>
 /** @param isDetailed gives whole reasons, and the death of each of the app's machines */
 export function notesOf(app: AppStatus, situation: Situation, isDetailed: boolean): Note[] {
   const notes = [
+    ...cloneNotes(app, situation),
     ...verdictNotes(app, situation, isDetailed),
     ...awayNotes(app),
     ...(app.Closed ?? []).map((text) => warning("Ports", text)),
@@ -66,6 +67,15 @@ const warning = (topic: string, text: string): Note => ({ topic, tone: "busy", t
 
 const noteIfAny = (topic: string, words: Words | undefined): Note[] =>
   words ? [{ topic, ...words }] : [];
+
+function cloneNotes({ Clone }: AppStatus, { At }: Situation): Note[] {
+  if (!Clone) return [];
+  const kind = Clone.IsOpen ? "open" : "sealed";
+  const text = `${kind} clone of ${Clone.Of}, with its data of ${
+    agoText(Clone.At, Date.parse(At))
+  }`;
+  return [{ topic: "Clone", tone: "idle", text }];
+}
 
 /** What has happened to the app, and what comes next or helps. */
 function verdictNotes(app: AppStatus, situation: Situation, isDetailed: boolean): Note[] {

@@ -25,6 +25,7 @@ interface PublicApp {
   readonly Name: string;
   readonly Kind: "stack" | "service";
   readonly State: AppState;
+  readonly Clone: { readonly Of: string; readonly At: string } | undefined;
   readonly Problems: readonly PublicCause[] | undefined;
   readonly Next: PublicStep | undefined;
   readonly Machines: readonly string[];
@@ -109,6 +110,7 @@ function publicApp(app: AppStatus): PublicApp {
     Name: app.Name,
     Kind: app.Kind,
     State: app.State,
+    Clone: app.Clone && { Of: app.Clone.Of, At: app.Clone.At },
     Problems: app.Problems?.map(({ Kind, Subject, Cause }) => ({ Kind, Subject, Cause })),
     Next: publicStep(app.Next),
     Machines: app.Machines,

@@ -52,6 +52,7 @@ ${serve(8080)}`;
 
 export const STAND_INS: Readonly<Record<string, StandIn>> = {
   "postgres:17": POSTGRES,
+  "postgres:18": POSTGRES,
   "miniflux/miniflux:latest": miniflux("first"),
   "louislam/uptime-kuma:1": webApp(3001, "/app/data"),
   "vaultwarden/server:latest": webApp(80, "/data"),

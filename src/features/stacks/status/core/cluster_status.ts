@@ -26,6 +26,7 @@ import { crowdingIn } from "./crowding.ts";
 import { outlooksOf } from "./outlooks.ts";
 import { backupOfApp, hasUnprotectedData } from "./protection.ts";
 import { closedNotes } from "@/src/model/ports/public_ports.ts";
+import { cloneOf } from "@/src/model/stacks/clone.ts";
 
 /** The screen names an app for this long after `fleet down`. */
 const JUST_DOWN_MS = 24 * 3_600_000;
@@ -53,6 +54,7 @@ export function clusterStatus(
     const Home = homeOf(view, app, nowMs);
     const Address = appAddress(view, app.services);
     const Closed = closedNotes(view, app.services);
+    const clone = app.kind === "stack" ? cloneOf(view, app.name) : undefined;
     const runsOn = machinesOf(view, app);
     const hasStandby = app.kind === "stack" && standbyOf(view, app.name) !== undefined;
     const OutsideContainers = outsideContainers(view, app.services)
@@ -61,6 +63,7 @@ export function clusterStatus(
       Name: app.name,
       Kind: app.kind,
       ...toldVerdict(verdicts.get(`${app.kind} ${app.name}`)!, Problems),
+      ...(clone && { Clone: { Of: clone.Of, At: clone.At, IsOpen: clone.IsOpen ?? false } }),
       Machines: runsOn,
       ...(Home && { Home }),
       ...(Address && { Address }),

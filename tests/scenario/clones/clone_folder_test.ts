@@ -1,0 +1,123 @@
+/** `fleet stack clone`, and the commands in the folder that it writes. No task runs here. */
+import assert from "node:assert/strict";
+import { realClock } from "@/src/adapters/host/real_clock.ts";
+import { nodeLink } from "@/src/api/node_answer.ts";
+import { silentLogger } from "@/src/base/log.ts";
+import { VolumeBackups } from "@/src/features/backups/leader/run_jobs.ts";
+import { deleteLeftovers } from "@/src/features/clones/removal/delete_leftovers.leader.ts";
+import { VolumeWork } from "@/src/features/volumes/jobs/volume_work.leader.ts";
+import { type Files, World } from "../stacks/world.ts";
+
+const TRIAL = { at: "shop/trial" };
+
+const SHOP: Files = {
+  "compose.yaml": `name: shop
+services:
+  db:
+    image: postgres:17
+    environment: {PASSWORD: "\${PASSWORD}"}
+    volumes: ["db:/db", "fixed:/fixed", "./files:/files", "$PWD/logs:/logs", /unnamed]
+  web:
+    image: app:1
+    depends_on: [db]
+    secrets: [key]
+    volumes: ["./conf:/conf:ro", "./files/public:/public:ro"]
+secrets: {key: {name: the-key, file: ./key}}
+volumes: {db: {}, fixed: {name: pgdata}}
+`,
+  ".env": "COMPOSE_PROJECT_NAME=shop\nPASSWORD=hunter2\n",
+  "conf/site": "workers 4",
+  "files/public/a": "1",
+  "logs/a": "2",
+  key: "live",
+};
+
+/** A world whose leader runs the jobs, and in which `shop` runs. */
+async function shopWorld(files: Files = SHOP) {
+  const world = new World({ hasDisk: true });
+  world.answers.set("usage", { Cpu: 0, Memory: 0, Disk: 0, DiskTotal: 1, Services: [] });
+  for (const call of ["data-replace", "clone-confine"]) world.answers.set(call, []);
+  const leading = new AbortController();
+  const leader = {
+    store: world.store,
+    clock: realClock,
+    logger: silentLogger,
+    ask: nodeLink(world.backend).ask,
+    perform: world.backend.call,
+  };
+  new VolumeBackups(new VolumeWork(leader)).start(leading.signal);
+  deleteLeftovers(leader, leading.signal);
+  world.write(files);
+  await world.fleet("up -d", { variables: { PWD: `${world.root}/shop` } });
+  const specsOf = (stack: string) =>
+    world.services().map(({ Spec }) => Spec).filter(({ Name }) => Name!.startsWith(`${stack}_`));
+  return {
+    world,
+    specsOf,
+    async [Symbol.asyncDispose]() {
+      leading.abort();
+      await world[Symbol.asyncDispose]();
+    },
+  };
+}
+
+Deno.test("in a clone's folder, fleet up finds nothing to change, and edits reach only the clone", async () => {
+  await using shop = await shopWorld();
+  const { world, specsOf } = shop;
+  const original = specsOf("shop");
+  assert.match(
+    await world.fleet("stack clone shop trial"),
+    /trial runs, sealed\nIts project is in .\/trial\n/,
+  );
+  assert.match(await world.fleet("status"), /trial.*\n.*clone of shop/);
+  const cloned = specsOf("trial");
+  await world.fleet("up -d", { ...TRIAL, variables: { COMPOSE_PROJECT_NAME: "shop" } });
+  assert.deepEqual(specsOf("trial"), cloned);
+  assert.match(
+    await Deno.readTextFile(`${world.root}/shop/trial/.env`),
+    /^COMPOSE_PROJECT_NAME=.?trial/,
+  );
+
+  const edited = SHOP["compose.yaml"]!.replace("postgres:17", "app:1");
+  world.write({ "compose.yaml": edited, ".env": SHOP[".env"]!, key: "test" }, TRIAL.at);
+  await world.fleet("up -d", TRIAL);
+  assert.match(specsOf("trial")[0]!.TaskTemplate!.ContainerSpec!.Image!, /^app:1/);
+  assert.match(await world.refused("up -d -p shop", TRIAL), /deploys only under that name/);
+  await Deno.remove(`${world.root}/shop/trial/compose.yaml`);
+  assert.match(await world.refused("down", TRIAL), /the folder of the clone trial/);
+  assert.deepEqual(specsOf("shop"), original);
+  assert.equal(world.store.byName("secret", "the-key")!.Spec.Data, btoa("live"));
+});
+
+Deno.test("a clone's folder never deploys unsealed, and no existing folder is written", async () => {
+  await using shop = await shopWorld();
+  const { world } = shop;
+  assert.match(await world.refused("stack clone shop conf"), /.\/conf exists/);
+  const before = world.state();
+  await world.fleet("stack clone shop trial");
+  assert.match(await world.fleet("stack rm --yes --volumes trial"), /Removed the clone trial/);
+  assert.deepEqual(world.state(), before);
+  assert.match((await world.run("up -d", TRIAL)).text, /the clone trial was removed/);
+  assert.deepEqual(shop.specsOf("trial"), []);
+});
+
+Deno.test("a deployer clones an app with volumes, and gets no folder with its secrets", async () => {
+  const file = 'services: {db: {image: "app:1", volumes: ["db:/db"]}}\nvolumes: {db: {}}';
+  await using shop = await shopWorld({ "compose.yaml": file });
+  const said = await shop.world.fleet("stack clone shop shop-test", { as: "dora" });
+  assert.match(said, /shop-test runs, sealed\nOnly administrators get its files/);
+});
+
+Deno.test("a clone keeps the image that its original has built", async () => {
+  await using shop = await shopWorld({ "compose.yaml": "services: {web: {image: app:1}}" });
+  const { world, specsOf } = shop;
+  const Built = { shop_web: { Descriptor: { digest: `sha256:${"a".repeat(64)}` } } };
+  const Folder = { Path: `${world.root}/shop`, Home: "/root", Paths: [], Built };
+  await world.deploy({ File: "x-fleet-rules: compose\nservices: {web: {build: .}}", Folder });
+  await world.fleet("stack clone shop trial");
+  await world.fleet("up -d", TRIAL);
+  assert.match(
+    specsOf("trial")[0]!.TaskTemplate!.ContainerSpec!.Image!,
+    /\/shop\/web:latest@sha256:a/,
+  );
+});
