@@ -115,6 +115,7 @@ async function writeProject(
     const entries = [...checkoutEntries(checkout)]
       .map(([path, entry]) => [path === "" ? folder : `${folder}/${path}`, entry] as const);
     await (await env.newEntries()).createEntries(new Map(entries));
+    for (const note of checkout.Notes) warn(printableLine(`Note: ${note}`));
     const command = checkout.Command === "fleet up" ? "" : `, for ${checkout.Command}`;
     const line = `Its project is in ./${joined(name, checkout.Project)}${command}`;
     return { line, code: EXIT.ok };

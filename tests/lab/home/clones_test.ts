@@ -9,6 +9,7 @@ import type { HomeHost } from "../support/home_server/home_host.ts";
 import { PROJECTS, withHomeServer } from "../support/home_server/home_server.ts";
 import { idleService, loadToolsImage, TOOLS_IMAGE } from "../support/home_server/images.ts";
 import { loadPostgresImage, POSTGRES_IMAGE } from "../support/postgres_image.ts";
+import { fromRoot } from "@/scripts/run.ts";
 
 const PASSWORD = "a-long-password";
 const PATIENCE_MS = 240_000;
@@ -227,7 +228,9 @@ Deno.test("apps are cloned with their data", (t) =>
       await deploy(h1, "plain", { services: { app: idleService(`${DATA}/plain:/data`) } });
       const cp = await seconds(() => h1.sh(`cp -a ${DATA}/plain ${HOME}; sync -f ${HOME}`));
       const fromExt4 = await seconds(() => h1.sh("fleet stack clone plain copied", { cwd }));
-      console.log(`1 GiB: first up ${firstUp}, XFS ${onXfs}; cp -a ${cp}, from ext4 ${fromExt4}`);
+      const times =
+        `1 GiB: first up ${firstUp}, XFS ${onXfs}; cp -a ${cp}, from ext4 ${fromExt4}\n`;
+      await Deno.writeTextFile(fromRoot("dist/test-logs/clone-times.txt"), times);
       await h1.sh(`rm -r ${HOME}/plain; fleet stack rm --yes --volumes shared copied large plain`);
     });
 

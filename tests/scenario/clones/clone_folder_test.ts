@@ -111,7 +111,20 @@ Deno.test("a deployer clones an app with volumes, and gets no folder with its se
 Deno.test("a clone keeps the image that its original has built", async () => {
   await using shop = await shopWorld({ "compose.yaml": "services: {web: {image: app:1}}" });
   const { world, specsOf } = shop;
-  const Built = { shop_web: { Descriptor: { digest: `sha256:${"a".repeat(64)}` } } };
+  const Digest = `sha256:${"a".repeat(64)}`;
+  const MediaType = "application/vnd.oci.image.manifest.v1+json";
+  const image = {
+    Name: "shop/web",
+    Tag: "latest",
+    Digest,
+    MediaType,
+    Size: 1,
+    Blobs: [],
+    Manifests: [],
+  };
+  await world.backend.call("image.put", { image, nodeId: "node1" });
+  world.images.name(Digest, `127.0.0.1:2378/shop/web@${Digest}`);
+  const Built = { shop_web: { Descriptor: { digest: Digest } } };
   const Folder = { Path: `${world.root}/shop`, Home: "/root", Paths: [], Built };
   await world.deploy({ File: "x-fleet-rules: compose\nservices: {web: {build: .}}", Folder });
   await world.fleet("stack clone shop trial");

@@ -5,6 +5,7 @@ import type { StackFile } from "@/src/core/stack/stack_file.ts";
 import { cleanPath } from "@/src/model/data/task_data.ts";
 import type { Version } from "@/src/features/stacks/records/model/stack.ts";
 import type { StackState } from "../model/stack_backup.ts";
+import type { Clone } from "@/src/model/stacks/clone.ts";
 
 /** A stack that was deployed from a folder. */
 export interface Project {
@@ -19,6 +20,8 @@ export interface Project {
   readonly file: StackFile;
   /** The name of the folder that gets the files, if that is not the former one. */
   readonly folderName?: string | undefined;
+  /** Set if the stack is a clone, whose secrets and configs have other names than in its file. */
+  readonly clone?: Clone | undefined;
 }
 
 /** The absolute form of a path that the compose file names. */

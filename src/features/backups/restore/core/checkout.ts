@@ -41,7 +41,8 @@ export function planCheckout(view: View, request: CheckoutRequest): Checkout {
   const Folder = portable(version.Folder) ?? { Path: `/${stack}`, Home: "/root" };
   const root = commonFolder(Folder);
   const folderName = root === Folder.Path ? request.folderName : undefined;
-  const project: Project = { stack, state, version, Folder, file, folderName };
+  const clone = cloneOf(view, stack);
+  const project: Project = { stack, state, version, Folder, file, folderName, clone };
   const { items: all, command } = projectItems(project);
   const items = withoutData(view, project, all);
   const inside = items.filter(({ path }) => isWithin(path, root));
@@ -49,7 +50,7 @@ export function planCheckout(view: View, request: CheckoutRequest): Checkout {
   const Own = request.folder && ownFolder(view, project, request.folder, projectPath);
   if (Own) checkNotLost(view, project, cleanPath(`${Own.Root}/${projectPath}`));
   return {
-    Mark: markOf(view, project),
+    Mark: markOf(project),
     Time: version.Time,
     Author: version.Author,
     From: version.Folder?.Path ?? "",
@@ -57,7 +58,8 @@ export function planCheckout(view: View, request: CheckoutRequest): Checkout {
     Project: projectPath,
     Items: inside.map(({ path, packed }) => ({ Path: pathBelow(root, path), Packed: packed })),
     Notes: [
-      ...pathNotes(project, inside),
+      // A clone has no data in any project's folder.
+      ...clone ? [] : pathNotes(project, inside),
       ...items.filter((item) => !inside.includes(item)).map(outsideNote),
       ...serviceNotes(project, request.inactive),
       ...originNotes(project),
@@ -103,12 +105,11 @@ function commonFolder({ Path, Paths = [] }: Project["Folder"]): string {
   return cleanPath(`/${names.slice(0, names.length - Math.max(0, ...stepsUp)).join("/")}`);
 }
 
-function markOf(view: View, { stack, version }: Project): CheckoutMark {
+function markOf({ stack, version, clone }: Project): CheckoutMark {
   const pwd = version.Project?.Variables.find(({ Name }) => Name === "PWD")?.Value;
   const home = version.Folder?.Home;
   const Variables = { ...(home && { HOME: home }), ...(pwd && { PWD: pwd }) };
-  const CloneOf = cloneOf(view, stack)?.Of;
-  return { Stack: stack, Version: version.Number, Variables, ...(CloneOf && { CloneOf }) };
+  return { Stack: stack, Version: version.Number, Variables, ...(clone && { CloneOf: clone.Of }) };
 }
 
 /** The relative paths that services mount, and that the checkout does not have. */

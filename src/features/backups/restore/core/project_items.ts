@@ -11,6 +11,7 @@ import { packed, PRIVATE, PUBLIC } from "./packed_item.ts";
 import { mountItems } from "./project_mounts.ts";
 import { composeFileNames, textItems } from "./project_texts.ts";
 import type { ProjectEntry } from "@/src/model/stacks/stack_project.ts";
+import { ownDataName } from "@/src/model/stacks/clone.ts";
 
 /** The items in the order of writing, their former owners, and the command that deploys them. */
 export function projectItems(
@@ -66,14 +67,15 @@ function accessOf(project: Project, dotEnvHasNewValues: boolean): PathAccess[] {
 function secretAndConfigSources(
   project: Project,
 ): { items: ProjectItem[]; variables: Map<string, string> } {
-  const { stack, state, file } = project;
+  const { stack, state, file, clone } = project;
   const items: ProjectItem[] = [];
   const variables = new Map<string, string>();
   for (const kind of ["secret", "config"] as const) {
     const role = kind === "secret" ? "secret" : "named";
     const mode = kind === "secret" ? PRIVATE : PUBLIC;
     for (const [key, entry] of Object.entries(file[`${kind}s`])) {
-      const name = nameOf(stack, key, entry);
+      const written = nameOf(stack, key, entry);
+      const name = clone ? ownDataName(clone, written) : written;
       const data = state.Files.find(({ Kind, Name }) => Kind === kind && Name === name)?.Spec?.Data;
       if (data === undefined || entry.external) continue;
       const bytes = Uint8Array.fromBase64(data);

@@ -17,6 +17,7 @@ import { withOneOffs } from "../../records/core/stack_services.ts";
 import { imageOf } from "../../images/core/spec_image.ts";
 import { copyIds, NO_ORIGINALS, withoutSecretFiles } from "@/src/model/project_files/originals.ts";
 import { isPlain } from "@/src/model/containers/plain.ts";
+import { cloneOf } from "@/src/model/stacks/clone.ts";
 
 interface StackRestorer {
   /**
@@ -114,7 +115,9 @@ function revive(
     const edits = imageEdits(tx, name, specs);
     const originals = originalsOf(revival);
     const order = { name, author, services, others, writes, data, edits, originals, version };
-    number = perform(context, "stack.deploy", { ...order, cause: "restore" }).number;
+    // A clone's first version brings back no earlier one.
+    const cause = cloneOf(tx, name) ? {} : { cause: "restore" } as const;
+    number = perform(context, "stack.deploy", { ...order, ...cause }).number;
   } else {
     perform(context, "stack.write", { name, writes });
   }

@@ -106,12 +106,12 @@ function withOriginalBuild(
   const isBuiltNow = [spec.Name, taggedImage(label)].some((key) => Folder?.Built?.[key ?? ""]);
   if (!label.startsWith(ownPrefix) || isBuiltNow) return spec;
   const original = `${clusterReference(clone.Of)}/${label.slice(ownPrefix.length)}`;
-  const Image = taggedImage(original);
   const ran = currentVersion(view, clone.Name)?.Parts?.Services.find(({ Name }) =>
     Name === spec.Name
   );
-  if (!ran || withoutDigest(ran.Image) !== Image) return spec;
-  const ContainerSpec = { ...spec.TaskTemplate?.ContainerSpec, Image };
+  if (!ran || withoutDigest(ran.Image) !== taggedImage(original)) return spec;
+  // The digest keeps the original's later builds out of the clone.
+  const ContainerSpec = { ...spec.TaskTemplate?.ContainerSpec, Image: ran.Image };
   return {
     ...spec,
     Labels: { ...spec.Labels, [IMAGE_LABEL]: original },
