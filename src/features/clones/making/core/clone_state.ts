@@ -25,6 +25,8 @@ import { type Clone, isCopied, ownDataName } from "@/src/model/stacks/clone.ts";
 import { REPLICAS_LABEL } from "@/src/model/stacks/compose_labels.ts";
 import { REPO_LABEL } from "@/src/model/stacks/repo_names.ts";
 import type { View } from "@/src/model/view.ts";
+import { SHARED_LABEL } from "@/src/core/access/uses.ts";
+import { otherSpelling } from "@/src/model/labels/own_labels.ts";
 
 type Labels = Readonly<Record<string, string>>;
 
@@ -42,8 +44,8 @@ const SERVICE_LISTS: readonly string[] = [
  */
 const DROPPED_LABELS: readonly string[] = [
   REPO_LABEL,
-  "fleet.stacks",
-  "io.fleet.stacks",
+  SHARED_LABEL,
+  otherSpelling(SHARED_LABEL),
   PLAIN_VOLUMES_LABEL,
   REPLICAS_LABEL,
 ];
