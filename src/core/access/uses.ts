@@ -18,7 +18,7 @@ type Labels = Readonly<Record<string, string>> | undefined;
  * A label that shares a secret, config or network with other stacks. Its value is a comma-separated
  * list of patterns for the names of the stacks that may use the object.
  */
-const SHARED_LABEL = "fleet.stacks";
+export const SHARED_LABEL = "fleet.stacks";
 
 /** The stack that an object belongs to; "" outside stacks. */
 export const stackOf = (labels: Labels): string => labels?.[STACK_LABEL] ?? "";
