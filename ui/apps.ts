@@ -97,11 +97,19 @@ export function withJobs(whole: State, jobs: readonly ListedJob[]): State {
 /** The most machines that an app's card names. */
 const MAX_MACHINES = 2;
 
-/** Such as `on h1`. Empty until the status is loaded. */
-export function whereabouts({ status }: App): string {
-  const names = status?.app.Machines ?? [];
-  if (names.length === 0) return "";
-  return `on ${names.length > MAX_MACHINES ? `${names.length} machines` : names.join(" and ")}`;
+/** `on h1`, or `moving from h1 to h2` during a move. Empty until the status is loaded. */
+export function whereabouts({ status, volumes }: App): string {
+  const listed = (all: readonly string[]): string => {
+    const names = [...new Set(all)].sort();
+    return names.length > MAX_MACHINES ? `${names.length} machines` : names.join(" and ");
+  };
+  const moving = volumes.filter(({ Move }) => Move);
+  if (moving.length > 0) {
+    const [from, to] = [moving.map(({ Node }) => Node), moving.map(({ Move }) => Move!.ToName)];
+    return `moving from ${listed(from)} to ${listed(to)}`;
+  }
+  const names = listed(status?.app.Machines ?? []);
+  return names && `on ${names}`;
 }
 
 /** One object for each state, labelled as `fleet status` labels it. */

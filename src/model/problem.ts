@@ -47,6 +47,8 @@ export interface Problem extends Statement {
   readonly LacksData?: true;
   /** The name of the app whose failover has put a standby copy in place of the subject's data. */
   readonly Failover?: string;
+  /** Why the rollback of this service would not help. */
+  readonly RollbackWarning?: string;
   /** Id of a failed task whose last log lines may explain the problem. */
   readonly LogOf?: string | undefined;
   /** The last log lines of a container that is gone, without secret values. */

@@ -135,6 +135,19 @@ Deno.test("the dashboard shows apps truthfully, at every width", async (t) => {
       assert.deepEqual(specs().map(({ TaskTemplate }) => TaskTemplate?.ForceUpdate), [2, 2]);
     });
 
+    await t.step("a retry after a lost answer restarts nothing again", async () => {
+      await page.route("**/fleet/operations", async (route) => {
+        await route.fetch();
+        await route.abort();
+      }, { times: 1 });
+      await openLoaded(page, world, "#/stack/wiki/restart");
+      await confirm();
+      await see("dialog .failure:has-text('connection was lost')");
+      await confirm();
+      await closed();
+      assert.deepEqual(specs().map(({ TaskTemplate }) => TaskTemplate?.ForceUpdate), [3, 3]);
+    });
+
     await t.step("the audit log tells the actions apart, and has its older entries", async () => {
       const wiki = [...world.store.all("audit")].find(({ Changes }) => Changes === "stop")!;
       const ids = Array.from({ length: 300 }, (_, i) => `later${i}`);
@@ -251,6 +264,8 @@ Deno.test("the dashboard shows apps truthfully, at every width", async (t) => {
     await t.step("the overview rolls a stack back to the last version that worked", async () => {
       await up("broken-too");
       world.write((tx) => void advance(tx, "notes.4"));
+      await openLoaded(page, world, `#/service/${notes().ID}/rollback`);
+      await see("dialog .wrong:has-text('have failed too')");
       await openLoaded(page, world, "#/");
       await page.click(".problems a[href^='#/stack/']:text('Roll back…')");
       await see("[data-plan]:has-text('notes:1')");

@@ -16,6 +16,8 @@ import { hiddenSpec, useValuesShown } from "../parts/values.tsx";
 import { fieldsOf, type SpecFields, withFields } from "../spec_fields.ts";
 import { restartsInPlace } from "@/src/model/containers/kept_containers.ts";
 import { Operator } from "../operate.ts";
+import { useProblems } from "../problems.ts";
+import { isAbout } from "../states.ts";
 import type { Upkeep } from "../stack_upkeep.ts";
 import { forced } from "@/src/model/services/service.ts";
 import { withoutDigest } from "@/src/model/images/image_digest.ts";
@@ -200,6 +202,8 @@ function Renew(props: Props) {
 
 function RollBack(props: Props) {
   const { service, full, onClose } = props;
+  const warnings = useProblems().filter((problem) => isAbout(problem, service))
+    .map(({ RollbackWarning }) => RollbackWarning);
   return (
     <Dialog
       title={`Roll ${service.name} back`}
@@ -213,7 +217,7 @@ function RollBack(props: Props) {
         <div class="plan">
           <p>The settings go back to what they were before the last change:</p>
           <SpecDifference from={full.Spec} to={full.PreviousSpec} />
-          <Warnings of={[service.rollbackWarning]} />
+          <Warnings of={[...warnings, service.rollbackWarning]} />
         </div>
       )}
     </Dialog>

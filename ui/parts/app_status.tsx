@@ -25,7 +25,8 @@ export function useStatus(): ClusterStatus | undefined {
 }
 
 /** Keeps a line break out of `30 s`. */
-const withWholeTimes = (text: string): string => text.replace(/(\d) (s|min|h)\b/g, "$1\u00a0$2");
+export const withWholeTimes = (text: string): string =>
+  text.replace(/(\d) (s|min|h)\b/g, "$1\u00a0$2");
 
 /** Rows for `Facts`: the last backup, and the notes by their topics. */
 export function statusFacts(

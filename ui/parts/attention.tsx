@@ -10,7 +10,7 @@ import type { Problem, Recovery } from "@/src/model/problem.ts";
 import { KnownProblems, useProblemList, useRecoveries } from "../problems.ts";
 import { givesUp, recoveryLabel, recoveryLoss, recoveryPage } from "../recovery_words.ts";
 import { toneOfProblems } from "../states.ts";
-import { ActionButtons } from "./app_status.tsx";
+import { ActionButtons, withWholeTimes } from "./app_status.tsx";
 import { Icon } from "./icon.tsx";
 import { useContext, useEffect, useState } from "preact/hooks";
 import type { ComponentChildren } from "preact";
@@ -114,7 +114,7 @@ function Item({ problem }: { problem: Cause }) {
         </span>
       </div>
       {apps.map(({ Name, Takeover }) =>
-        Takeover && <p key={Name} role="status" data-takeover>{Name} {Takeover}.</p>
+        Takeover && <p key={Name} data-takeover>{Name} {withWholeTimes(Takeover)}.</p>
       )}
       {isOpen && <Details problems={problems} apps={apps} />}
     </li>

@@ -156,9 +156,10 @@ function pausedUpdate(survey: Survey): Problem {
   const task = failed[0] ??
     tasks.filter((one) => isFailed(one) && !isEvicted(one)).sort(newestFirst)
       .find(({ SpecVersion }) => SpecVersion?.Index === service.SpecVersion?.Index);
-  const back = rollbackStep(survey);
+  const { back, ...warning } = rollbackOf(survey);
   return {
     ...faultOf(survey),
+    ...warning,
     Kind: "update-paused",
     Title: task ? `The ${version} version fails` : "An update is unfinished",
     Sentence: [Message || State, task?.Status.Err].filter(Boolean).join(": "),
@@ -192,15 +193,17 @@ function missingImage(survey: Survey): Problem {
 function failingTasks(survey: Survey): Problem {
   const { service, failed } = survey;
   const LogOf = logOf(failed[0]);
-  const logs = LogOf ? [logsAction(service)] : [];
+  const logs = LogOf ? [action("Logs", `#/logs/service/${service.ID}`, "viewer")] : [];
+  const { back, ...warning } = rollbackOf(survey);
   return {
     ...failuresOf(survey),
+    ...warning,
     Kind: "tasks-fail",
     Title: "Tasks fail",
     ...nodesAwaitedByApp(survey),
     Plain: failureText(failed[0]!),
     Next: diagnoseStep(service),
-    Actions: [...logs, ...rollbackStep(survey)?.Actions ?? [], changeAction(service)],
+    Actions: [...logs, ...back?.Actions ?? [], changeAction(service)],
     LogOf,
   };
 }
@@ -306,7 +309,6 @@ const diagnoseStep = (service: Service): NextStep => ({
   Aim: "To see why",
   Command: commandFor(service, "diagnose"),
 });
-const logsAction = ({ ID }: Service): Action => action("Logs", `#/logs/service/${ID}`, "viewer");
 
 /** The fields that all problems of a service begin with. */
 function warningOf(service: Service) {
@@ -333,19 +335,28 @@ function actionOn(service: Service, label: string, dialog: string, role: Action[
 const changeAction = (service: Service): Action =>
   actionOn(service, "Change…", "change", "deployer");
 
-/** The step back to a version that has worked; undefined if there is none. */
-function rollbackStep({ view, service }: Survey): NextStep | undefined {
+interface Rollback {
+  /** The step back to a version that has worked; undefined if there is none. */
+  readonly back: NextStep | undefined;
+  readonly RollbackWarning?: string;
+}
+
+function rollbackOf({ view, service }: Survey): Rollback {
   const features: readonly WaysBack[] = view.features;
   const { step, hasPreviousFailed } =
     features.map((feature) => feature.wayBack?.(view, service)).find(Boolean) ?? {};
-  const isFormerFailing = hasPreviousFailed || service.UpdateStatus?.State === "rollback_paused";
-  if (!service.PreviousSpec || isFormerFailing) return step;
+  if (!service.PreviousSpec) return { back: step };
+  if (hasPreviousFailed || service.UpdateStatus?.State === "rollback_paused") {
+    const way = step ? ` A deployer can go back further: ${step.Command}` : "";
+    return { back: step, RollbackWarning: `These earlier settings have failed too.${way}` };
+  }
   const own = actionOn(service, "Roll back…", "rollback", "maintainer");
-  return {
+  const back = {
     Aim: "To go back to the version before",
     Command: step?.Command ?? commandFor(service, "service rollback"),
     Actions: [...step?.Actions ?? [], own],
   };
+  return { back };
 }
 
 const countText = ({ count }: Survey): string => `${count.running} of ${count.wanted} run`;

@@ -248,6 +248,9 @@ Deno.test("after two failed deployments, no rollback leads to the first of them"
     tx.update("service", { ...tx.get("service", ID)!, PreviousSpecVersion: { Index } });
   });
   assert.deepEqual(rollbacks(), [ofStack]);
+  const { Problems } = listProblems(world.store, world.clock.now(), ONE_MANAGER);
+  const warnings = Problems.flatMap(({ RollbackWarning }) => RollbackWarning ?? []);
+  assert.match(warnings.join(), /failed too.* fleet stack rollback shop$/);
 });
 
 Deno.test("a limited account gets no command for a service that it does not see", async () => {

@@ -134,7 +134,8 @@ function awayNotes({ Home }: AppStatus): Note[] {
 
 function readyStandbyNotes(app: AppStatus): Note[] {
   if (hasOutage(app) || app.Standby.State !== "ready") return [];
-  return [{ topic: "Standby", needsTopic: true, tone: "ok", text: `ready on ${app.Standby.Node}` }];
+  const tone = app.IfMachineDies[0]?.Kind === "stays-down" ? "busy" : "ok";
+  return [{ topic: "Standby", needsTopic: true, tone, text: `ready on ${app.Standby.Node}` }];
 }
 
 function outlookNotes(app: AppStatus, { At }: Situation): Note[] {
