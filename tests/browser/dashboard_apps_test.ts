@@ -318,7 +318,9 @@ Deno.test("the dashboard shows apps truthfully, at every width", async (t) => {
         await see(`${long} .badge.tone-busy:text-is('Moving')`);
         await see("[data-app=blog] .badge.tone-busy:text-is('Undoing the update')");
         await see("[data-app=metrics]:has-text('on 3 machines')");
-        assert.equal(await page.locator(".tone-bad").count(), 0);
+        // Only its missing backup is red, as in `fleet status`.
+        await see(`${long} dt:text('Last backup') + dd .tone-bad:has-text('never')`);
+        assert.equal(await page.locator(".tone-bad").count(), 1);
       },
     );
 
