@@ -30,3 +30,15 @@ Deno.test("an archive writes nothing outside its folder, and nothing at all if i
   assert.equal(await save(ReadableStream.from([whole])), 1);
   await Deno.remove(root, { recursive: true });
 });
+
+Deno.test("a name in Latin-1 and the same name in UTF-8 stay two files", async () => {
+  const root = await Deno.makeTempDir();
+  try {
+    const archive = writeTar([folder("top"), file("top/\xe4"), file("top/\xc3\xa4")]);
+    assert.equal(await saveArchive(archive, `${root}/to`, "top"), 2);
+    const { stdout } = await new Deno.Command("ls", { args: [`${root}/to/top`] }).output();
+    assert.deepEqual(stdout.toHex().split("0a").sort(), ["", "c3a4", "e4"]);
+  } finally {
+    await Deno.remove(root, { recursive: true });
+  }
+});
