@@ -240,3 +240,46 @@ Deno.test("a domain that was closed before does not undo an update, and is named
   assert.equal(await world.ended(), "updated");
   assert.match(said(world), /runs, .* shop_app does not answer at port 81, .* as before/);
 });
+
+const healthcheck = { test: ["CMD", "true"] };
+const withMode = (MODE: string, more: object = { healthcheck }) =>
+  shopFile("app:latest", { environment: { MODE }, ...more });
+
+Deno.test("a new variable closes the app only until its health check passes", async () => {
+  using world = await withShop(withMode("a"));
+  await world.deploy(withMode("b"), { Safe: true });
+  assert.equal(await world.ended(), "updated");
+  assert(world.state()!.Last!.ClosedMs! <= 8_000, said(world));
+  await world.ask("/fleet/stacks/shop/update/undo");
+  assert.equal(await world.ended(), "rolled-back");
+  assert(world.data.rows < world.acknowledged);
+});
+
+Deno.test("a crash after the health check undoes a new variable, and keeps every write", async () => {
+  using world = await withShop(withMode("a"));
+  await world.deploy(withMode("b"), { Safe: true });
+  await world.pass(60, () => world.state()!.Job!.OpenedAt);
+  const rowsAtOpening = world.data.rows;
+  await world.pass(10);
+  assert(world.data.rows > rowsAtOpening);
+  world.crashes = ({ Spec }) => Spec.ContainerSpec!.Env?.includes("MODE=b") ?? false;
+  assert.deepEqual([await world.ended(), world.runs()], ["undone", 1]);
+  assert.equal(world.data.rows, world.acknowledged);
+  assert.match(said(world), /the old version is back: .* its data stays as it is/);
+  assert.equal(world.checkpoints.size, 1);
+});
+
+Deno.test("another program, or one without a health check, is closed for its whole trial", async () => {
+  const changes = [
+    { pushed: 2, before: withMode("a"), after: withMode("b") },
+    { pushed: 1, before: withMode("a"), after: withMode("b", { healthcheck, command: "migrate" }) },
+    { pushed: 1, before: withMode("a", {}), after: withMode("b", {}) },
+  ];
+  for (const { pushed, before, after } of changes) {
+    using world = await withShop(before);
+    world.push(pushed);
+    await world.deploy(after, { Safe: true });
+    assert.equal(await world.ended(), "updated");
+    assert(world.state()!.Last!.ClosedMs! >= 15_000);
+  }
+});

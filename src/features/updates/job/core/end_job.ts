@@ -1,6 +1,6 @@
 /**
  * Ends the job of a safe update or a rollback, whatever its outcome. The same transaction opens the
- * stack's entrances, so no automatic undo can follow a visitor's write.
+ * stack's entrances, so no automatic undo of data can follow a visitor's write.
  */
 import type { ControlContext } from "@/src/core/control/context.ts";
 import { timeMs, timeText } from "@/src/model/meta.ts";
@@ -42,7 +42,8 @@ export function endJob(context: ControlContext, stack: string, job: Job, ending:
   // a rollback has brought back the data from before that record.
   const areImagesKnown = services.length > 0 || Outcome === "rolled-back";
   changeRecord(tx, stack, { Last, ...(areImagesKnown && { Images }) });
-  if (Outcome === "updated") {
+  // A job that has opened the stack early has stored its checkpoint then.
+  if (Outcome === "updated" && !job.OpenedAt) {
     changeRecord(tx, stack, { Checkpoint: hasData(job) ? job.Before : undefined });
   }
   if (Outcome === "rolled-back") changeRecord(tx, stack, { Checkpoint: undefined });
@@ -63,11 +64,12 @@ function resultOf(
   // An app that visitors could still reach must not be called closed.
   const specs = servicesOf(tx, stack).map(({ Spec }) => Spec);
   const closedAt = openEntrances(tx, stack, specs).length === 0 ? job.ClosedAt : undefined;
+  const openedMs = job.OpenedAt ? timeMs(job.OpenedAt) : nowMs;
   return {
     ID: job.ID,
     At: timeText(nowMs),
     Outcome,
-    HadData: hasData(job),
+    HadData: hasData(job) || (job.OpenedAt !== undefined && Outcome === "updated"),
     ...(Failure && { Failure: { ...Failure, Reason: shortSentence(Failure.Reason) } }),
     ...(job.Before.Uncovered && { Uncovered: job.Before.Uncovered }),
     ...(Cancelled && { Cancelled }),
@@ -77,6 +79,6 @@ function resultOf(
     ...(Findings && { Findings }),
     ...(job.Before.Services.length === 0 && { WasDown: true }),
     ...(StackVersion && { StackVersion }),
-    ...(closedAt && { ClosedMs: Math.max(0, nowMs - timeMs(closedAt)) }),
+    ...(closedAt && { ClosedMs: Math.max(0, openedMs - timeMs(closedAt)) }),
   };
 }

@@ -13,6 +13,8 @@ export type Progress =
   | { readonly kind: "saved" }
   /** The job has failed before it changed the app. */
   | { readonly kind: "given-up"; readonly failure: Failure }
+  /** All services run, and those that have changed pass their health checks. */
+  | { readonly kind: "healthy" }
   /** The new version works. A finding says of one service whether it works, and why. */
   | { readonly kind: "passed"; readonly findings: readonly Finding[] }
   /**

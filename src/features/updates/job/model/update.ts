@@ -100,6 +100,8 @@ const Job = obj({
   Probes: list(Probe),
   /** When the entrances were closed. Those of a stack without data stay open. */
   ClosedAt: opt(str),
+  /** When they opened again, if the trial has gone on. `Before` has no `Parts` since then. */
+  OpenedAt: opt(str),
   /** The deadline of the step `judge`, by which the new version must work. */
   JudgedUntil: opt(str),
   Failure: opt(Failure),

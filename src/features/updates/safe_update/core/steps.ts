@@ -96,13 +96,14 @@ export function stepJobTimes(tx: Transaction, stepMs: number): void {
  * the standby copies, because a failover tells a copy's version by that order.
  */
 function steppedJob(job: Job, stepMs: number): Job {
-  const { JudgedUntil, ClosedAt, StartedAt, Before, IsRollback } = job;
+  const { JudgedUntil, ClosedAt, OpenedAt, StartedAt, Before, IsRollback } = job;
   const stepped = (time: string) => steppedTime(time, stepMs);
   return {
     ...job,
     ...(JudgedUntil && { JudgedUntil: stepped(JudgedUntil) }),
     // Without `StartedAt`, the nodes know the job by its `ClosedAt`.
     ...(ClosedAt && StartedAt && { ClosedAt: stepped(ClosedAt) }),
+    ...(OpenedAt && StartedAt && { OpenedAt: stepped(OpenedAt) }),
     // A rollback's checkpoint is a record of the past.
     ...(Before.StoppedAt && !IsRollback &&
       { Before: { ...Before, StoppedAt: stepped(Before.StoppedAt) } }),

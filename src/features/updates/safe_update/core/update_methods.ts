@@ -14,6 +14,7 @@ import { storedStack } from "@/src/features/stacks/versions/model/stack_lookups.
 import type { Job, UpdateSettings } from "../../job/model/update.ts";
 import { beginTrial } from "./begin_trial.ts";
 import { endPreparation, nextToStop } from "./steps.ts";
+import { openEarly } from "../../job/core/early_opening.ts";
 import { endJob } from "../../job/core/end_job.ts";
 import { beginRollback, beginUpdate } from "./begin_job.ts";
 import { beginUndo, finishUndo } from "../../undo/core/undo_steps.ts";
@@ -36,6 +37,7 @@ const STEPS: Readonly<Record<Progress["kind"], readonly Job["Step"][]>> = {
   "some-stopped": ["stop"],
   "saved": ["stop"],
   "given-up": ["prepare", "stop"],
+  "healthy": ["judge"],
   "passed": ["judge"],
   "rejected": ["judge"],
   "left": ["judge"],
@@ -133,6 +135,8 @@ function advance(context: ControlContext, stack: string, job: Job, progress: Pro
       const { Problem: _, ...withoutProblem } = job;
       return changeRecord(tx, stack, { Job: { ...withoutProblem, Step: "stop" } });
     }
+    case "healthy":
+      return openEarly(context, stack, job);
     case "passed": {
       const findings = recordFindings(tx, stack, progress.findings);
       return endJob(context, stack, job, { Outcome: "updated", ...findings });

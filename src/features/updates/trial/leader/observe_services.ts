@@ -4,6 +4,7 @@ import type { Probed } from "@/src/core/serving/probed_ports.ts";
 import type { Service } from "@/src/model/services/service.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { makesSameTasks } from "@/src/model/services/significant_spec.ts";
+import { hasHealthCheck } from "@/src/model/tasks/task_health.ts";
 import type { Deployment } from "@/src/features/stacks/records/model/stack.ts";
 import { type Finding, RESULT_OF_ANSWER } from "@/src/features/stacks/records/model/finding.ts";
 import { servicesOf, withNetworkIds } from "../../job/core/records.ts";
@@ -25,6 +26,8 @@ export interface Observation {
   readonly isError: boolean;
   /** The update has added the service, or replaced its tasks. */
   readonly isChanged: boolean;
+  /** Its containers pass a health check. */
+  readonly isHealthy: boolean;
 }
 
 export async function observeServices(run: Run, deployment: Deployment): Promise<Observation[]> {
@@ -64,6 +67,8 @@ async function observeService(
     runId: runs ? runId : undefined,
     isError: isDefinite,
     isChanged: !oldSpec || !makesSameTasks(oldSpec, service.Spec),
+    isHealthy: answer === "serves" && state === "running" &&
+      judgement.run.tasks.some(hasHealthCheck),
   };
 }
 

@@ -11,12 +11,13 @@ import { currentDeployment } from "@/src/features/stacks/versions/model/stack_lo
 import type { Deployment } from "@/src/features/stacks/records/model/stack.ts";
 import { findingsOf } from "@/src/features/stacks/verdict/deployment_findings.model.ts";
 import { type Finding, findingText } from "@/src/features/stacks/records/model/finding.ts";
+import { mayOpenEarly } from "../../job/core/early_opening.ts";
 import { shortLog } from "../../job/core/records.ts";
 import { servingTask } from "../probes.core.ts";
 import type { Failure } from "../../job/model/update.ts";
 import { UPDATE_CALLS } from "../../job/model/update_calls.ts";
 import { containerOf } from "./probe_containers.ts";
-import type { Run } from "../../job/update_run.leader.ts";
+import { report, type Run } from "../../job/update_run.leader.ts";
 import { type Observation, observeServices } from "./observe_services.ts";
 
 const POLL_MS = 500;
@@ -74,6 +75,7 @@ export async function verdict(run: Run): Promise<Verdict> {
   let trial: Trial = { passesAtMs: clock.monotonic() + TRIAL_MS };
 
   for (;; await sleep(clock, POLL_MS, signal)) {
+    await maybeOpen(run);
     const deployment = currentDeployment(store, stack);
     if (deployment?.Result === "deploying") {
       // The tasks have run for `STEADY_MS` when the deployment converges, so only the rest remains.
@@ -94,6 +96,18 @@ export async function verdict(run: Run): Promise<Verdict> {
       return { findings, failure: { Reason: findingText(cause.finding), Log } };
     }
   }
+}
+
+/** Opens an app with only new settings once its health checks pass. The trial goes on. */
+async function maybeOpen(run: Run): Promise<void> {
+  const deployment = currentDeployment(run.store, run.stack);
+  const isOnTrial = deployment?.Result === "deploying" || deployment?.Result === "converged";
+  if (!isOnTrial || !mayOpenEarly(run.store, run.stack)) return;
+  const observations = await observeServices(run, deployment);
+  const changed = observations.filter(({ isChanged }) => isChanged);
+  const isHealthy = changed.length > 0 && changed.every(({ isHealthy }) => isHealthy) &&
+    observations.every(({ finding }) => finding.Result !== "failed");
+  if (isHealthy) await report(run, { kind: "healthy" });
 }
 
 async function pollServices(

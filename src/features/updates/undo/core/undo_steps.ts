@@ -17,6 +17,8 @@ import {
 import type { Failure, Job } from "../../job/model/update.ts";
 import { restoreServices } from "./restore_services.ts";
 
+const DATA_STAYS = "its data stays as it is, because the app was open again";
+
 /** Enters the step `undo`. A stack with data is stopped, so that the nodes can restore the data. */
 export function beginUndo(
   context: ControlContext,
@@ -47,6 +49,7 @@ export function finishUndo(
   restoreServices(context, stack, job);
   endJob(context, stack, job, {
     ...job,
+    ...(job.OpenedAt && { Note: DATA_STAYS }),
     ...(Note && { Note }),
     ...(NewFiles && { NewFiles }),
     ...(IsPartial && { IsPartial }),

@@ -1,0 +1,54 @@
+/**
+ * Lets visitors in before the trial is over, if the way back needs no checkpoint. The job goes on
+ * like that of an app without data, so its undo restores the specs, and keeps every write.
+ */
+import type { ControlContext } from "@/src/core/control/context.ts";
+import { sameValue } from "@/src/core/dispatcher/assignments.ts";
+import { timeText } from "@/src/model/meta.ts";
+import type { Service } from "@/src/model/services/service.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
+import type { View } from "@/src/model/view.ts";
+import type { Checkpoint, Job } from "../model/update.ts";
+import {
+  changeRecord,
+  checkpointHooks,
+  hasData,
+  reservationOf,
+  servicesOf,
+  setHold,
+} from "./records.ts";
+
+/** Whether the stack is closed for a version that runs the old programs on the old mounts. */
+export function mayOpenEarly(view: View, stack: string): boolean {
+  const job = view.get("update", stack)?.Job;
+  if (job?.Step !== "judge" || !hasData(job)) return false;
+  const services = servicesOf(view, stack);
+  return services.length === job.Before.Services.length &&
+    services.every((service) => runsSameProgram(service, job.Before));
+}
+
+/** Another image, command or mounted file can migrate the data beyond what the old version reads. */
+function runsSameProgram({ Spec, Originals }: Service, before: Checkpoint): boolean {
+  const oldSpec = before.Services.find(({ Name }) => Name === Spec.Name);
+  return oldSpec !== undefined && sameValue(programOf(oldSpec), programOf(Spec)) &&
+    sameValue(before.Originals?.[Spec.Name!], Originals);
+}
+
+function programOf({ TaskTemplate }: ServiceSpec): object {
+  const { Env: _env, Labels: _labels, ...program } = TaskTemplate?.ContainerSpec ?? {};
+  return program;
+}
+
+/** Opens the entrances. From now on, only a person can go back to the checkpoint. */
+export function openEarly(context: ControlContext, stack: string, job: Job): void {
+  const { tx, nowMs } = context;
+  if (!mayOpenEarly(tx, stack)) return;
+  const isRestored = false;
+  checkpointHooks(tx).release(context, reservationOf(stack, job), isRestored);
+  setHold(tx, servicesOf(tx, stack), "fixed");
+  const Before = { ...job.Before, Parts: [] };
+  changeRecord(tx, stack, {
+    Job: { ...job, Before, OpenedAt: timeText(nowMs) },
+    Checkpoint: job.Before,
+  });
+}
