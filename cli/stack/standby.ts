@@ -19,7 +19,7 @@ export const verb = defineVerb({
     command.argument("[stack...]", "Names (default: the app of this folder)")
       .flag("--all", "All stacks that are deployed now")
       .flag("--off", "End the standby, and delete its copies")
-      .value("--every <duration>", "Time between two copies, at least 10s (default 1m)")
+      .value("--every <duration>", "Time between two copies, at least 10s (default 10s to 1m)")
       .value("--failover <duration>", "Wait this long for a lost node (default 33s; 0 for never)")
       .flag("-d, --detach", "Return at once; the preparation continues")
       .addHelpText(

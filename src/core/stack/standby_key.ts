@@ -4,7 +4,12 @@
  */
 import { NS_PER_MS, parseDuration } from "../../base/duration.ts";
 import { FleetError, messageOf } from "../../base/errors.ts";
-import { checkCopyTimes, DEFAULT_STANDBY, type FileStandby } from "../../model/stacks/standby.ts";
+import {
+  checkCopyTimes,
+  DEFAULT_STANDBY,
+  type FileStandby,
+  withChosenTimes,
+} from "../../model/stacks/standby.ts";
 import type { StackFile } from "./stack_file.ts";
 
 const STANDBY_KEY = "x-standby";
@@ -50,10 +55,12 @@ export function standbyInFile(file: File): FileStandby | undefined {
     );
   }
   try {
-    const times = {
-      EveryMs: durationMs(value["every"]) ?? DEFAULT_STANDBY.EveryMs,
-      TakeOverMs: durationMs(value["failover"]) ?? DEFAULT_STANDBY.TakeOverMs,
-    };
+    const EveryMs = durationMs(value["every"]);
+    const TakeOverMs = durationMs(value["failover"]);
+    const times = withChosenTimes(DEFAULT_STANDBY, {
+      ...(EveryMs !== undefined && { EveryMs }),
+      ...(TakeOverMs !== undefined && { TakeOverMs }),
+    });
     checkCopyTimes(times);
     return { Switch: "on", ...times };
   } catch (error) {

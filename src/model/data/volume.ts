@@ -174,6 +174,10 @@ export const CopyCost = obj({
   FrozenMs: int,
   /** How long it kept a disk or a core busy, on the busier machine. */
   WorkMs: int,
+  /** How much it sent. Absent if only another copy can tell when the data changes again. */
+  SentBytes: opt(int),
+  /** Set if the data had not changed, and the leader watches its fingerprint. */
+  IsIdle: opt(bool),
 });
 export type CopyCost = Infer<typeof CopyCost>;
 
@@ -276,6 +280,8 @@ export const CopyPlan = obj({
   /** How many nodes hold the data. For example, 2 means the original plus one copy. */
   Count: int,
   EveryMs: int,
+  /** Set if cheap copies come sooner than `EveryMs`. Only an app's standby asks for that. */
+  IsEager: opt(bool),
   /**
    * How long the node with the data must be down before a failover; 0 means only if a user asks
    * for it. If the node was removed, the data fails over at once.

@@ -8,6 +8,8 @@ import type { View } from "../view.ts";
 export const StandbyTimes = obj({
   /** The time between two copies. */
   EveryMs: int,
+  /** Set if no person has chosen `EveryMs`. Cheap copies then come sooner. */
+  IsEager: opt(bool),
   /**
    * How long the app's node must be lost before the app starts from its copy. 0 means that only a
    * person starts it.
@@ -20,15 +22,24 @@ export type StandbyTimes = Infer<typeof StandbyTimes>;
  * The waiting time is the shortest one whose lease outlasts a cable that is out for 15 s
  * (`core/data/failover/lease.ts`).
  */
-export const DEFAULT_STANDBY: StandbyTimes = { EveryMs: 60_000, TakeOverMs: 33_000 };
+export const DEFAULT_STANDBY: StandbyTimes = { EveryMs: 60_000, IsEager: true, TakeOverMs: 33_000 };
 
 /** With a shorter interval, even the copies of small data would run nonstop. */
-const MIN_EVERY_MS = 10_000;
+export const MIN_EVERY_MS = 10_000;
 
 /** Checks the times of a standby, or of a volume's own plan for copies. @throws FleetError invalid */
 export function checkCopyTimes({ EveryMs, TakeOverMs }: StandbyTimes): void {
   if (EveryMs < MIN_EVERY_MS) throw new FleetError("invalid", "every: at least 10s");
   if (TakeOverMs < 0) throw new FleetError("invalid", "failover: a duration, or 0 for never");
+}
+
+/** The times after a person's choice. A missing time stays as it is. */
+export function withChosenTimes<Times extends StandbyTimes>(
+  earlier: Times,
+  chosen: Partial<StandbyTimes>,
+): Omit<Times, "IsEager"> & StandbyTimes {
+  const { IsEager, ...times } = { ...earlier, ...chosen };
+  return IsEager && chosen.EveryMs === undefined ? { ...times, IsEager } : times;
 }
 
 /** What the key `x-standby` of a compose file asks for. */

@@ -6,7 +6,7 @@ import { STACK, World } from "./world.ts";
 const SERVICES = `services: {db: {image: "app:1", volumes: ["db:/db"]}}\nvolumes: {db: {}}\n`;
 const fileWith = (key: string) => ({ "compose.yaml": `x-standby: ${key}\n${SERVICES}` });
 const PLAIN = { "compose.yaml": SERVICES };
-const DEFAULTS = { EveryMs: 60_000, TakeOverMs: 33_000 };
+const DEFAULTS = { EveryMs: 60_000, IsEager: true, TakeOverMs: 33_000 };
 const FROM_FILE = { ...DEFAULTS, IsFromFile: true };
 
 const standby = ({ store }: Pick<World, "store">) => store.get("stack", "shop")?.Standby;
@@ -71,7 +71,7 @@ Deno.test("the key takes variables, which an edit still has", async () => {
   await up(world, { ...times, ".env": "EVERY=2m\n" });
   const shown = await world.editor();
   await world.deploy({ ...shown, File: shown.File!.replace("app:1", "app:2") });
-  assert.deepEqual(standby(world), { ...FROM_FILE, EveryMs: 120_000 });
+  assert.deepEqual(standby(world), { EveryMs: 120_000, TakeOverMs: 33_000, IsFromFile: true });
 });
 
 Deno.test("a dry run says what happens to the standby", async () => {
@@ -83,7 +83,7 @@ Deno.test("a dry run says what happens to the standby", async () => {
   };
   assert.equal(
     await plan(fileWith("true")),
-    "standby: is set up on another machine\n    copies the data every 1m0s, and fails over after 33s",
+    "standby: is set up on another machine\n    copies the data every 10s to 1m0s, and fails over after 33s",
   );
   assert.equal(standby(world), undefined);
   assert.equal(await plan(fileWith("false")), undefined);

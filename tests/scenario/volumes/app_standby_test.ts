@@ -223,7 +223,10 @@ async function copyingWith(read: Promise<void>): Promise<Cluster> {
     refreshStandby: (apps: readonly string[]) => apps.includes("s") ? read : Promise.resolve(),
   };
   const sent = { At: timeText(cluster.nowMs), stepsMs: 0, sizes: [1, 1], frozenMs: 0, workMs: 0 };
-  const sender = { send: () => Promise.resolve(sent as never) };
+  const sender = {
+    compare: () => Promise.resolve({ kind: "changed" as const }),
+    send: () => Promise.resolve(sent as never),
+  };
   new VolumeCopies({ options } as never, sender).start(new AbortController().signal);
   await cluster.clock.advance(20_000);
   return cluster;

@@ -57,6 +57,7 @@ function setOf(view: View, names: readonly string[], from: string): CopiedSet | 
   const plan = {
     Count: Math.max(...plans.map(({ Count }) => Count)),
     EveryMs: Math.min(...plans.map(({ EveryMs }) => EveryMs)),
+    ...(plans.some(({ IsEager }) => IsEager) && { IsEager: true }),
     // 0 means that there is never an automatic failover.
     TakeOverMs: failoverTimes.includes(0) ? 0 : Math.max(...failoverTimes),
   };

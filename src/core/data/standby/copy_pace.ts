@@ -4,8 +4,10 @@
  */
 import type { CopyStretch } from "../../../model/data/copy_stretch.ts";
 import type { CopyCost, CopyPlan, Volume } from "../../../model/data/volume.ts";
+import { MIN_EVERY_MS } from "../../../model/stacks/standby.ts";
 import type { View } from "../../../model/view.ts";
 import type { CopiedSet } from "../failover/copied_sets.ts";
+import { mayBeReplaced } from "../jobs/reservation.ts";
 
 /** The shares of the time that copies may take, with an interval of a minute or more. */
 const MAX_FROZEN_SHARE = 0.03;
@@ -15,6 +17,18 @@ const SHARE_PERIOD_MS = 60_000;
 /** The promise allows a copy to be half an interval late, within these limits. */
 const MIN_SLACK_MS = 10_000;
 const MAX_SLACK_MS = 30_000;
+
+/** What early copies may write to one machine. That is 9 TiB in five years, for an SD card. */
+const MAX_WEAR_BYTES_PER_MS = 5 * 1024 ** 3 / (24 * 3_600_000);
+/** Early copies are under way for at most this share of the time, even on a slow link. */
+const MAX_LINK_SHARE = 0.5;
+/** Any copy writes its notes and an entry of the managers' log, and calls both nodes. */
+const BASE_BYTES = 64 * 1024;
+const BASE_WORK_MS = 100;
+/** A node keeps two trees of a copy, and writes each change to both. */
+const TREES = 2;
+/** Early intervals are multiples of this, so that the promise does not change with each copy. */
+const INTERVAL_STEP_MS = 5_000;
 
 const NO_COST: CopyCost = { TookMs: 0, AgeMs: 0, FrozenMs: 0, WorkMs: 0 };
 
@@ -26,25 +40,79 @@ export interface CopyPace {
   readonly startAgeMs: number;
   /** When the next copy should arrive. */
   readonly arrivalAgeMs: number;
-  /** The most that a failover loses. An older copy is late. */
+  /** An older copy is late. */
   readonly limitMs: number;
+  /** The most that a failover loses while the copy is not late. */
+  readonly lossMs: number;
+  /** Set for idle data. Until this age, a copy starts only if the data has changed. */
+  readonly idleAgeMs?: number;
   /** Set if the next copy cannot arrive within the chosen interval. */
   readonly stretch?: CopyStretch;
 }
 
 /** The pace of the set's copies on a node. All its volumes store the same costs. */
-export const paceOfSet = (view: View, set: CopiedSet, nodeId: string): CopyPace =>
-  paceOfVolume(view.get("volume", set.names[0]!), set, nodeId);
+export function paceOfSet(view: View, set: CopiedSet, nodeId: string): CopyPace {
+  const volume = view.get("volume", set.names[0]!);
+  const { costs, targetCount } = loadOf(volume, set, nodeId);
+  const usual = copyPace(set.plan.EveryMs, costs, targetCount);
+  const [last] = costs;
+  if (!set.plan.IsEager || usual.stretch || last?.SentBytes === undefined) return usual;
+  // Nothing watches idle data while a job has it.
+  if (last.IsIdle && mayBeReplaced(volume)) return usual;
+  const everyMs = earlyIntervalMs(last, { targetCount, setCount: setsCopiedTo(view, nodeId) });
+  if (everyMs >= usual.everyMs) return usual;
+  // No person has asked for the early pace, so nobody is told that a copy takes longer.
+  const { stretch: _, ...early } = copyPace(everyMs, costs, targetCount);
+  if (early.limitMs >= usual.limitMs) return usual;
+  // The time of an idle copy is stored as rarely as ever, because that writes to the managers' disks.
+  return last.IsIdle ? { ...early, limitMs: usual.limitMs, idleAgeMs: usual.startAgeMs } : early;
+}
 
-export function paceOfVolume(
+/** The pace that the plan asks for, without early copies. */
+export function paceOfVolume(volume: Volume | undefined, source: Source, nodeId: string): CopyPace {
+  const { costs, targetCount } = loadOf(volume, source, nodeId);
+  return copyPace(source.plan.EveryMs, costs, targetCount);
+}
+
+interface Source {
+  readonly from: string;
+  readonly plan: CopyPlan;
+}
+
+/**
+ * The shortest interval after a copy that keeps the budgets of freeze, work and wear.
+ * @param setCount how many sets share the budgets of the copy's node
+ */
+function earlyIntervalMs(
+  { FrozenMs, WorkMs, TookMs, SentBytes = 0, IsIdle }: CopyCost,
+  { targetCount, setCount }: { readonly targetCount: number; readonly setCount: number },
+): number {
+  const writtenBytes = IsIdle ? 0 : BASE_BYTES + TREES * SentBytes;
+  const restMs = Math.max(
+    targetCount * FrozenMs / MAX_FROZEN_SHARE,
+    targetCount * setCount * (BASE_WORK_MS + WorkMs) / MAX_WORK_SHARE,
+    setCount * writtenBytes / MAX_WEAR_BYTES_PER_MS,
+    TookMs / MAX_LINK_SHARE,
+  );
+  const steps = Math.ceil(restMs / INTERVAL_STEP_MS);
+  return Math.max(MIN_EVERY_MS, steps * INTERVAL_STEP_MS);
+}
+
+/** The copies of one set have the same time. */
+function setsCopiedTo(view: View, nodeId: string): number {
+  const copies = [...view.all("volume")].flatMap(({ Copies = [] }) => Copies);
+  return new Set(copies.filter(({ NodeID }) => NodeID === nodeId).map(({ At }) => At)).size;
+}
+
+function loadOf(
   volume: Volume | undefined,
-  { from, plan }: { readonly from: string; readonly plan: CopyPlan },
+  { from, plan }: Source,
   nodeId: string,
-): CopyPace {
+): { costs: readonly CopyCost[]; targetCount: number } {
   const copies = volume?.Copies?.filter(({ From }) => From === from) ?? [];
   const costs = copies.find(({ NodeID }) => NodeID === nodeId)?.Costs ?? [];
   const targetCount = Math.max(1, Math.min(copies.length, plan.Count - 1));
-  return copyPace(plan.EveryMs, costs, targetCount);
+  return { costs, targetCount };
 }
 
 /**
@@ -66,7 +134,7 @@ function copyPace(
   const arrivalAgeMs = startAgeMs + tookMs;
   const everyMs = Math.max(chosenMs, rest.EveryMs, tookMs);
   const limitMs = arrivalAgeMs + slackMs(chosenMs, tookMs);
-  const pace = { everyMs, startAgeMs, arrivalAgeMs, limitMs };
+  const pace = { everyMs, startAgeMs, arrivalAgeMs, limitMs, lossMs: limitMs };
   if (rest.EveryMs > Math.max(chosenMs, tookMs)) return { ...pace, stretch: rest };
   if (arrivalAgeMs <= chosenMs) return pace;
   return { ...pace, stretch: { Cause: "duration", CostMs: tookMs, EveryMs: everyMs } };

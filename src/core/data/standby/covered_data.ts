@@ -76,7 +76,12 @@ export function copyPlansOn(view: View, volume: Volume | undefined, nodeId: stri
   const standbys = appsCovering(view, volume, nodeId).map((app) => standbyOf(view, app)!);
   if (standbys.length === 0) return own ? [own] : [];
   const Count = Math.max(STANDBY_COUNT, own?.Count ?? 0);
-  return standbys.map(({ EveryMs, TakeOverMs }) => ({ Count, EveryMs, TakeOverMs }));
+  return standbys.map(({ EveryMs, IsEager, TakeOverMs }) => ({
+    Count,
+    EveryMs,
+    TakeOverMs,
+    ...(IsEager && { IsEager }),
+  }));
 }
 
 /** For each app with a standby, the names of its data on the node. */

@@ -139,8 +139,9 @@ function stateOn(view: View, choice: Choice, nowMs: number): StandbyState {
   const common = { Node: nodeName(node), ...(CopiedAt !== undefined && { CopiedAt }) };
   if (Missing.length > 0) return { State: "preparing", ...common, Missing };
   const CopyProblem = failedCopy(view, load)?.CopyProblem;
-  const EveryMs = load.set?.plan.EveryMs ?? standby.EveryMs;
-  const Stretch = load.set && paceOfSet(view, load.set, node.ID).stretch;
+  const pace = load.set && paceOfSet(view, load.set, node.ID);
+  const EveryMs = Math.min(load.set?.plan.EveryMs ?? standby.EveryMs, pace?.everyMs ?? Infinity);
+  const Stretch = pace?.stretch;
   const Loss = lossOf(view, load, Failover, nowMs);
   if (Loss && load.set && isHeldByUpdate(view, load.set)) {
     return prevented([{ Kind: "updating", Node: Loss.Node }]);

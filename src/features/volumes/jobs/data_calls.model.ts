@@ -155,6 +155,8 @@ export const DATA_CALLS = callTable({
       Labels: list(labels),
       PauseMs: int,
       Lost: opt(CopyLosses),
+      /** Set if no file has changed. */
+      WasIdle: opt(bool),
       /** The data's sizes, the time from `at` to the copied moment, and the busier node's work. */
       Patch: obj({ Sizes: list(int), AfterMs: int, WorkMs: int }),
     }),

@@ -53,7 +53,7 @@ export class VolumeWork {
     const parts = as.map((name) => ({ name, ...this.#heldCopy(name, from, to) }));
     const last = at === undefined ? {} : { at, from };
     const query = { parts, store, address: this.#addressOf(from), ...ticket, ...last };
-    const { Bytes, Labels, PauseMs, Lost = [], Patch } = await callNode(
+    const { Bytes, Labels, PauseMs, Lost = [], WasIdle, Patch } = await callNode(
       this.options,
       to,
       DATA_CALLS["data-fetch"],
@@ -65,6 +65,7 @@ export class VolumeWork {
     );
     return {
       bytes: Bytes,
+      wasIdle: WasIdle ?? false,
       sizes: Patch.Sizes,
       labels: Labels,
       strangers,
@@ -120,6 +121,8 @@ interface Pass {
  */
 export interface Passed {
   readonly bytes: number;
+  /** Whether no file had changed. */
+  readonly wasIdle: boolean;
   /** How long containers were frozen. */
   readonly pauseMs: number;
   /** How much later than `at` its moment was, and how long the busier node worked. */

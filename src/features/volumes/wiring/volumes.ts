@@ -266,15 +266,17 @@ export class OwnVolumes {
     const last = at === undefined ? undefined : { at, from };
     const request = { ...rest, ticket: { port, ticket, certificate }, last };
     const { fetcher } = this.volumes.received;
-    const { result: { parts, pauseMs, afterMs, workMs, lost }, Bytes } = await countingBytes(
+    const { result, Bytes } = await countingBytes(
       reportProgress,
       (onBytes) => fetcher.patchAll(request, { start: this.#startHelper, onBytes }, signal),
     );
+    const { parts, pauseMs, afterMs, workMs, lost, wasIdle } = result;
     return {
       Labels: parts.map(({ facts }) => facts.labels),
       Bytes,
       PauseMs: pauseMs,
       Patch: { Sizes: parts.map(({ diskBytes }) => diskBytes), AfterMs: afterMs, WorkMs: workMs },
+      ...(wasIdle && { WasIdle: true }),
       ...(lost.length > 0 && { Lost: lost }),
     };
   }

@@ -122,7 +122,7 @@ function writingTasks({ machine: { disk }, query }: Request): string[] {
 
 /** A running program writes all the time, so only data at rest has a fingerprint. */
 function fingerprint(request: Request): { fingerprint?: string } {
-  if (writingTasks(request).length > 0) return {};
+  if (!request.machine.disk.isIdle && writingTasks(request).length > 0) return {};
   const dirs = namesIn(request.query).map((name) => dirOf(request.machine, name));
   const states = dirs.map(({ birth, history }) => `${birth} ${history && numberOf(history)}`);
   return { fingerprint: states.join() };
@@ -229,7 +229,8 @@ async function fetchData(request: Request) {
   }
   const Lost = parts.flatMap(({ name }) => disk.losses.get(name) ?? []);
   const Patch = { Sizes: parts.map(() => 1), AfterMs: 0, WorkMs: 0 };
-  return { Bytes: 1, Labels: parts.map(() => ({})), Lost, PauseMs: 0, Patch };
+  const Bytes = store === "copies" ? source.disk.bytesPerCopy : 1;
+  return { Bytes, Labels: parts.map(() => ({})), Lost, PauseMs: 0, Patch };
 }
 
 function noteSent({ machine: { disk }, query }: Request): void {

@@ -27,6 +27,11 @@ export class Disk {
   /** The folders whose file system is not mounted, by path. */
   readonly unmounted = new Map<string, Dir>();
 
+  /** What each standby copy sends. With this much, no copy comes early, and runs stay short. */
+  bytesPerCopy = 8 * 1024 * 1024;
+  /** Set while the running programs write nothing. */
+  isIdle = false;
+
   ledger: Entries | undefined;
   /** When the disk was wiped, with its ledger. */
   readonly wipedMs: number[] = [];
@@ -46,6 +51,7 @@ export class Disk {
 
   /** Programs write all the time. It is enough to record a write before each look at the data. */
   write(programs: Iterable<Program> = this.programs.values()): void {
+    if (this.isIdle) return;
     const [atMs, machine] = [this.clock.now(), this.machine];
     for (const writer of programs) {
       const round = ++writer.rounds;

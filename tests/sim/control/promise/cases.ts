@@ -27,6 +27,10 @@ const BEHIND_FORWARDING_ROUTER: Partial<PromiseOptions> = {
 
 export const CASES: Readonly<Record<string, Partial<PromiseOptions>>> = {
   "a dead data disk fails over": { apps: [{ ...SHOP, data: "both" }], events: ["data disk dies"] },
+  "a small app loses no more than its early copies promise": {
+    hasSmallApps: true,
+    events: ["power cut"],
+  },
   "an app that has cleared its cache fails over": { events: ["power cut after a cleared cache"] },
   "a death during a safe update runs the old version from the standby": {
     jobs: ["safe update in its trial"],
@@ -39,6 +43,13 @@ export const CASES: Readonly<Record<string, Partial<PromiseOptions>>> = {
   "a boot without Docker's disk obeys --failover 0": {
     apps: [{ ...SHOP, standby: { TakeOverMs: 0 } }],
     events: ["boot without Docker's disk"],
+  },
+  "an app whose only volume is gone after a boot fails over at once": {
+    events: ["boot without a volume"],
+  },
+  "an app with an intact folder waits for its lost volume, and loses nothing": {
+    apps: [{ ...SHOP, data: "both" }],
+    events: ["boot without a volume"],
   },
   "two standbys do not count on the same memory": {
     apps: [

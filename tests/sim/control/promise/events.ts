@@ -48,6 +48,7 @@ export const EVENTS: Readonly<Record<string, Event>> = {
   "agent crashes": { weight: 1, meetsJobs: true, happen: agentCrashes },
   "data disk dies": { weight: 3, happen: dataDiskDies },
   "boot without Docker's disk": { weight: 2, happen: bootWithoutDisk },
+  "boot without a volume": { weight: 0, happen: bootWithoutVolume },
   "shutdown": { weight: 3, meetsJobs: true, happen: shutdown },
   "drain": { weight: 2, meetsJobs: true, happen: drain },
   "stop, then a power cut": { weight: 1, happen: stopThenPowerCut },
@@ -284,6 +285,25 @@ async function bootWithoutDisk(person: Person): Promise<void> {
   await world.pass(A_WHILE_MS);
   await world.passWhile(machine.shutDown());
   machine.mountDockerDisk();
+}
+
+/** The copy replaces the lost volume at once, unless it would also replace a folder that is intact. */
+async function bootWithoutVolume({ world }: Person): Promise<void> {
+  const app = world.options.apps[0]!;
+  const machine = world.machines[app.home]!;
+  const hasFolder = app.data === "both";
+  if (!hasFolder) allowUsualLoss(world, app);
+  await world.passWhile(machine.losePower());
+  await world.pass(20_000);
+  const volume = machine.disk.dirs.get(`${app.name}_data`)!;
+  machine.disk.dirs.delete(volume.name);
+  machine.boot();
+  await world.pass(hasFolder ? A_WHILE_MS : 20_000);
+  world.expect(
+    isRunning(world, app) !== hasFolder,
+    `${app.name} runs on ${machinesOf(world, app)}`,
+  );
+  if (hasFolder) machine.disk.dirs.set(volume.name, volume);
 }
 
 /** The old data is the last copy, so it expires only after the new machine is back. */

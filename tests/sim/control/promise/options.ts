@@ -22,6 +22,8 @@ export interface PromiseOptions {
   readonly forwardsPorts?: boolean;
   /** Whether the machines' wall clocks differ, and step. */
   readonly hasWrongClocks: boolean;
+  /** Whether the apps write so little that their copies come early. */
+  readonly hasSmallApps?: boolean;
   readonly apps: readonly AppOptions[];
   /** How many events the run has. */
   readonly length: number;
@@ -66,5 +68,6 @@ export function drawPromiseOptions(seed: number): PromiseOptions {
     })),
     length: 3,
     forwardsPorts: random.float() < 0.5,
+    hasSmallApps: random.float() < 0.15,
   };
 }

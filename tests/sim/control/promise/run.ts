@@ -39,6 +39,7 @@ export async function simulatePromises(
   let episode = "the founding";
   try {
     await found(person);
+    if (options.hasSmallApps) { for (const { disk } of world.machines) disk.bytesPerCopy = 50_000; }
     await untilWell(person);
     onFounded?.(person);
     if (options.hasWrongClocks) stepClocks(world);

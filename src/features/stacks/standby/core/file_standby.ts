@@ -8,7 +8,7 @@ import type { StackFile } from "@/src/core/stack/stack_file.ts";
 import { standbyInFile, standbyKeyWarnings } from "@/src/core/stack/standby_key.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
 import type { Person } from "@/src/model/access/person.ts";
-import type { AppStandby, FileStandby } from "@/src/model/stacks/standby.ts";
+import { type AppStandby, type FileStandby, MIN_EVERY_MS } from "@/src/model/stacks/standby.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Version } from "../../records/model/stack.ts";
 import { currentVersion } from "../../versions/core/history.ts";
@@ -52,17 +52,17 @@ export const STANDBY_STAYS = "standby: no change";
 function standbyLines(view: View, stack: string, asked: FileStandby | undefined): string[] {
   const present = view.get("stack", stack)?.Standby;
   if (asked?.Switch !== "on") return endsStandby(present, asked) ? ["standby: ends"] : [];
-  const { EveryMs, TakeOverMs } = asked;
-  if (present?.EveryMs === EveryMs && present.TakeOverMs === TakeOverMs) {
-    return [STANDBY_STAYS];
-  }
+  const { EveryMs, IsEager, TakeOverMs } = asked;
+  const hasSamePace = present?.EveryMs === EveryMs && present.IsEager === IsEager;
+  if (hasSamePace && present.TakeOverMs === TakeOverMs) return [STANDBY_STAYS];
   const duration = (ms: number) => formatDuration(ms * NS_PER_MS);
+  const every = (IsEager ? `${duration(MIN_EVERY_MS)} to ` : "") + duration(EveryMs);
   const failover = TakeOverMs > 0
     ? `fails over after ${duration(TakeOverMs)}`
     : "leaves the failover to you";
   return [
     present ? "standby: gets other times" : "standby: is set up on another machine",
-    `    copies the data every ${duration(EveryMs)}, and ${failover}`,
+    `    copies the data every ${every}, and ${failover}`,
   ];
 }
 
@@ -81,8 +81,9 @@ export function applyFileStandby(
   const present = tx.get("stack", name)?.Standby;
   // The first version of a clone is the original's.
   if (asked?.Switch === "on" && !cloneOf(tx, name)) {
-    const { EveryMs, TakeOverMs } = asked;
-    storeStandby(tx, name, { ...present, EveryMs, TakeOverMs, IsFromFile: true });
+    const { Switch: _, ...times } = asked;
+    const Node = present?.Node;
+    storeStandby(tx, name, { ...times, IsFromFile: true, ...(Node && { Node }) });
   } else if (endsStandby(present, asked)) {
     storeStandby(tx, name, undefined);
   }

@@ -11,6 +11,7 @@ import {
   DEFAULT_STANDBY,
   type StandbyNode,
   type StandbyTimes,
+  withChosenTimes,
 } from "@/src/model/stacks/standby.ts";
 import type { View } from "@/src/model/view.ts";
 import { storeStack } from "../../records/core/data_list.ts";
@@ -46,7 +47,7 @@ export function switchStandby({ tx }: ControlContext, { name, off, times }: Stan
   if (!tx.get("stack", name)) storeStack(tx, name);
   const { IsFromFile: _, ...earlier }: AppStandby = tx.get("stack", name)!.Standby ??
     DEFAULT_STANDBY;
-  const standby = { ...earlier, ...times };
+  const standby = withChosenTimes(earlier, times ?? {});
   checkCopyTimes(standby);
   storeStandby(tx, name, standby);
   return null;

@@ -50,12 +50,12 @@ function isUnprepared(view: View, app: string): boolean {
  * is late, no limit holds, and only the copy's present age is known.
  */
 function lossOf(view: View, set: CopiedSet, { at, nodeId }: UsableCopy, nowMs: number): Loss {
-  const { limitMs, stretch } = paceOfSet(view, set, nodeId);
-  const loss: Loss = { CopyAt: at, UpToMs: limitMs, ...(stretch && { Stretch: stretch }) };
+  const { limitMs, lossMs, stretch } = paceOfSet(view, set, nodeId);
+  const loss: Loss = { CopyAt: at, UpToMs: lossMs, ...(stretch && { Stretch: stretch }) };
   const ageMs = nowMs - timeMs(at);
   if (ageMs > limitMs) return { ...loss, UpToMs: ageMs, IsGrowing: true };
   const hasFailed = set.names.some((name) => view.get("volume", name)?.CopyProblem !== undefined);
-  return hasFailed ? { ...loss, IsGrowing: true } : loss;
+  return hasFailed ? { ...loss, UpToMs: Math.max(lossMs, ageMs), IsGrowing: true } : loss;
 }
 
 function failoverWaitMs(view: View, set: CopiedSet): number | "never" {

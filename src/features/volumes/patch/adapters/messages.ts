@@ -70,6 +70,8 @@ export const Summary = obj({
   afterMs: uint,
   pauseMs: uint,
   workMs: uint,
+  /** Whether no file was sent. */
+  wasIdle: opt(bool),
 });
 export type Summary = Infer<typeof Summary>;
 

@@ -35,6 +35,8 @@ export interface NextCopy {
   readonly startMs: number;
   /** When the node's present copy gets older than `fleet status` has promised. */
   readonly lateMs: number;
+  /** Set for idle data. Until this time, the copy is made only if the data has changed. */
+  readonly idleUntilMs?: number;
 }
 
 /** Returns the copies that must be made now. */
@@ -65,13 +67,14 @@ export function nextCopies(view: View, nowMs: number): NextCopy[] {
   return planned;
 }
 
-type Times = Pick<NextCopy, "startMs" | "lateMs">;
+type Times = Pick<NextCopy, "startMs" | "lateMs" | "idleUntilMs">;
 
 const AT_ONCE: Times = { startMs: 0, lateMs: 0 };
 
-const timesAfter = (copiedMs: number, { startAgeMs, limitMs }: CopyPace): Times => ({
+const timesAfter = (copiedMs: number, { startAgeMs, limitMs, idleAgeMs }: CopyPace): Times => ({
   startMs: copiedMs + startAgeMs,
   lateMs: copiedMs + limitMs,
+  ...(idleAgeMs !== undefined && { idleUntilMs: copiedMs + idleAgeMs }),
 });
 
 /** The copies that exist, and those that were chosen for earlier sets. */

@@ -46,7 +46,7 @@ const MAX_REFRESH_MS = 30_000;
 const FIRST_STALL_RETRY_MS = 10 * 60_000;
 const MAX_STALL_RETRY_MS = 24 * 60 * 60_000;
 
-type CopySender = Pick<ChangedDataSender, "send">;
+type CopySender = Pick<ChangedDataSender, "send" | "compare">;
 
 /**
  * Keeps copies of volumes on other nodes. If a volume's data is lost, one of the copies replaces
@@ -122,7 +122,8 @@ export class VolumeCopies {
     const nowMs = clock.monotonic();
     const waitingBefore = this.#waitingSince;
     this.#waitingSince = new Map();
-    for (const { copy, startMs } of nextCopies(store, clock.now()).sort(mostUrgentFirst)) {
+    for (const next of nextCopies(store, clock.now()).sort(mostUrgentFirst)) {
+      const { copy, startMs } = next;
       const key = keyOf(copy);
       if (this.#running.get(copy.names[0]!)?.key === key) continue;
       const untilRetryMs = (this.#backoffs.get(key)?.untilMs ?? nowMs) - nowMs;
@@ -139,7 +140,7 @@ export class VolumeCopies {
         this.#pollWithin(untilTurnMs, signal);
         continue;
       }
-      this.#startCopy(copy, dueMs, signal);
+      this.#startCopy(next, dueMs, signal);
     }
   }
 
@@ -149,12 +150,13 @@ export class VolumeCopies {
     return untilTurn(sortOf(this.#work.options.store, copy), [...this.#running.values()], nowMs);
   }
 
-  #startCopy(copy: DueCopy, dueMs: number, signal: AbortSignal): void {
+  #startCopy(next: NextCopy, dueMs: number, signal: AbortSignal): void {
+    const { copy } = next;
     const { store, clock } = this.#work.options;
     const name = copy.names[0]!;
     const sort = sortOf(store, copy);
     this.#running.set(name, { key: keyOf(copy), sort, beganMs: clock.monotonic() });
-    this.#logFailure(name, this.#copy(copy, dueMs, signal)).then(() => {
+    this.#logFailure(name, this.#copy(next, dueMs, signal)).then(() => {
       this.#running.delete(name);
       this.#pollWithin(this.#waitingSince.size > 0 ? 0 : MIN_POLL_MS, signal);
     });
@@ -171,9 +173,11 @@ export class VolumeCopies {
   }
 
   /** Makes one copy, and stores how it went. `dueMs` is the monotonic time at which it was due. */
-  async #copy(due: DueCopy, dueMs: number, signal: AbortSignal): Promise<void> {
+  async #copy(next: NextCopy, dueMs: number, signal: AbortSignal): Promise<void> {
+    const due = next.copy;
     const key = keyOf(due);
     try {
+      if (await this.#postponeIfIdle(next, signal)) return;
       const settled = await stoppedData(this.#work, due, signal);
       if (due.kind === "last" && Object.keys(settled).length === 0) {
         const untilMs = this.#work.options.clock.monotonic() + POLL_MS;
@@ -195,6 +199,31 @@ export class VolumeCopies {
   }
 
   /**
+   * Returns true if idle data needs no copy yet. The end of its idleness is stored before the next
+   * copy starts, so that `fleet status` shows if that copy is late.
+   */
+  async #postponeIfIdle(
+    { copy: due, idleUntilMs = -Infinity }: NextCopy,
+    signal: AbortSignal,
+  ): Promise<boolean> {
+    const { store, clock } = this.#work.options;
+    const idleMs = idleUntilMs - clock.now();
+    if (idleMs <= TIMER_ERROR_MS) return false;
+    const untilMs = clock.monotonic() + Math.min(idleMs, due.everyMs);
+    const state = await this.#sender.compare(due, signal);
+    if (state.kind === "same") {
+      this.#backoffs.set(keyOf(due), { pauseMs: 0, untilMs });
+      return true;
+    }
+    if (!state.copy) return false;
+    const { Costs: idleCosts = [], Stranger } = copiesOn(store, due, due.to)[0] ?? {};
+    const Costs = idleCosts.map(({ IsIdle: _, ...cost }) => cost);
+    const confirmed = { ...state.copy, Costs, ...(Stranger && { Stranger }) };
+    await this.#recordSuccess(due, keyOf(due), confirmed, {});
+    return false;
+  }
+
+  /**
    * The time of a copy also stands for the project's files, so they are read before it is stored.
    * A last copy must not wait, and the stop of its node has caused a reading already.
    */
@@ -212,12 +241,19 @@ export class VolumeCopies {
   /** The costs to store with a copy that has just arrived. */
   #costsWith(sent: SentCopy, due: DueCopy, dueMs: number): CopyCost[] {
     const { store, clock } = this.#work.options;
-    const { frozenMs, workMs } = sent;
+    const { frozenMs, workMs, sentBytes, isWatched } = sent;
     const At = timeAfterSteps(store, sent);
     const TookMs = Math.round(clock.monotonic() - dueMs);
     // The clock can have jumped by less than a stored step.
     const AgeMs = Math.min(Math.max(0, Math.round(clock.now() - timeMs(At))), TookMs);
-    const cost = { TookMs, AgeMs, FrozenMs: Math.round(frozenMs), WorkMs: Math.round(workMs) };
+    const cost = {
+      TookMs,
+      AgeMs,
+      FrozenMs: Math.round(frozenMs),
+      WorkMs: Math.round(workMs),
+      ...(sentBytes !== undefined && { SentBytes: sentBytes }),
+      ...(isWatched && { SentBytes: 0, IsIdle: true }),
+    };
     const isFirst = copiedAt(store, due) === undefined;
     return costsAfter(cost, isFirst ? undefined : storedCosts(store, due) ?? []);
   }

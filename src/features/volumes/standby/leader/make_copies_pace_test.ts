@@ -98,7 +98,10 @@ class World {
     };
     const perform = (_method: string, args: never) =>
       Promise.resolve(this.#write((tx) => recordCopy({ tx, nowMs: clock.now() } as never, args)));
-    const sender = { send: (due: DueCopy, signal: AbortSignal) => this.#send(due, signal) };
+    const sender = {
+      send: (due: DueCopy, signal: AbortSignal) => this.#send(due, signal),
+      compare: () => Promise.resolve({ kind: "changed" } as const),
+    };
     new VolumeCopies({ options: { store, clock, perform } } as never, sender)
       .start(this.#leader.signal);
   }

@@ -11,6 +11,10 @@ export interface SentCopy extends ClockReading {
   readonly frozenMs: number;
   /** How long the copy kept a disk or a core busy, on the busier machine. Waiting is not counted. */
   readonly workMs: number;
+  /** How much was sent. Absent if no file had changed. */
+  readonly sentBytes?: number;
+  /** Set if no file had changed, and the data's fingerprint will show the next change. */
+  readonly isWatched?: boolean;
   /** In the order of the names. */
   readonly sizes: readonly number[];
   /** The data that the copy lacks, although an earlier copy has it. */
@@ -30,5 +34,6 @@ export async function sendCopy(
   const passed = await work.pass({ ...pass, at: began.At }, signal);
   const { sizes, lost, pauseMs, afterMs, workMs } = passed;
   const At = timeText(timeMs(began.At) + afterMs);
-  return { ...began, At, sizes, lost, frozenMs: pauseMs, workMs };
+  const sent = { ...began, At, sizes, lost, frozenMs: pauseMs, workMs };
+  return passed.wasIdle ? sent : { ...sent, sentBytes: passed.bytes };
 }

@@ -63,7 +63,8 @@ export async function sendPatch(job: SendJob, line: Line): Promise<void> {
   const token = crypto.randomUUID();
   const busy = (await busyFiles()).map(({ path }) => path);
   const parts = await describeParts(source, job);
-  const summary = { parts, afterMs: Math.floor(atMs - beganMs), pauseMs, workMs: line.workMs };
+  const afterMs = Math.floor(atMs - beganMs);
+  const summary = { parts, afterMs, pauseMs, workMs: line.workMs, wasIdle };
   source.send({ kind: "finish", token, busy, summary });
   await line.receive(Done);
   index.commit({ ...audited, token, wasIdle, mountings, beganAtMs });
