@@ -17,6 +17,7 @@ const WORDS: Readonly<Record<ListedJob["Kind"], string>> = {
   backup: "Backing up",
   restore: "Restoring",
   clone: "Cloning",
+  proof: "Proving a backup",
   check: "Checking a backup",
 };
 

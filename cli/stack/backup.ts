@@ -18,6 +18,7 @@ import { followJob } from "../jobs/follow.ts";
 import { stackJob } from "../jobs/data_jobs.ts";
 import { lacksText } from "@/src/features/backups/records/model/project_folder.ts";
 import { tellNextRun } from "../next_run.ts";
+import { proveStacks } from "./prove.ts";
 
 export const verb = defineVerb({
   define: (command) =>
@@ -27,6 +28,7 @@ export const verb = defineVerb({
         .list("--exclude <volume>", "Leave this volume or folder out of this and all later backups")
         .list("--include <volume>", "Take it in again")
         .flag("-d, --detach", "Return at once; the backups continue")
+        .flag("--test", "Make no backup: prove that the app starts from its newest one")
         .flag("--cancel", "Cancel the running backup")
         .value(
           "--schedule <cron>",
@@ -42,6 +44,7 @@ export const verb = defineVerb({
       )
       .examples(
         "fleet stack backup shop",
+        "fleet stack backup --test shop",
         "fleet stack backup --exclude media shop",
         "fleet stack backup --all --schedule '0 3 * * *'",
       ),
@@ -55,6 +58,13 @@ export const verb = defineVerb({
     if ((selects && args.length !== 1) || (cancel && all)) {
       throw new FleetError("invalid", "name one stack for --exclude, --include or --cancel");
     }
+    const plan = backupPlan({ ...flags, ...(schedule !== undefined && { backup: schedule }) });
+    if (flags.test) {
+      if (plan || selects || cancel) {
+        throw new FleetError("invalid", "--test goes only with --all and --detach");
+      }
+      return await proveStacks(context, all ? await stacksWithData(context) : args, !!detach);
+    }
     if (cancel) {
       return await forEachReference(
         context,
@@ -62,7 +72,6 @@ export const verb = defineVerb({
         (one) => client.post(`${stackPath(one)}/cancel-job`),
       );
     }
-    const plan = backupPlan({ ...flags, ...(schedule !== undefined && { backup: schedule }) });
     if (plan && all) {
       await client.post("/fleet/repository/plan-backups", { body: plan });
       print("Saved the plan for all stacks that have no schedule of their own");

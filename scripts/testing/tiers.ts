@@ -78,6 +78,8 @@ const RELEASE_TESTS: readonly string[] = [
   "home/lost_images",
   // CI has the same cases in tests/scenario, and a node that is down in volumes/stack_backup.
   "home/partial_backup",
+  // CI has these rules in tests/scenario/clones/proofs_test.ts.
+  "home/proofs",
   // It saves 2 GiB. Scenario tests and the adapters' tests have its rules in CI.
   "home/whole_backup",
   // CI has a failover, a shutdown and a drain in the tests of volumes, and the rules in tests/scenario.

@@ -27,6 +27,7 @@ export interface JobName {
     | "backup"
     | "restore"
     | "clone"
+    | "proof"
     | "check";
   /** Set for the job of a whole stack. */
   readonly Stack?: string;

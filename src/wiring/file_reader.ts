@@ -1,4 +1,5 @@
 import { Reader } from "../adapters/reader/reader.ts";
+import type { ReaderOptions } from "../adapters/reader/reader_process.ts";
 import { Remembered } from "../adapters/reader/remembered.ts";
 import type { ComposeReader } from "../api/compose_reader.ts";
 import { ownCommand } from "./own_command.ts";
@@ -16,16 +17,19 @@ export interface ReaderJobs {
 /** `src/adapters/reader/DESIGN.md` explains these limits. */
 const LIMITS = { memoryMib: 512, cpuSeconds: 60, timeoutMs: 5 * 60_000, idleMs: 15_000 };
 
-/** Reads users' files outside the agent's process. There is one, so its limits hold for the node. */
-export const fileReader = new Reader<Readonly<ReaderJobs>>({
+/** The options of a reader that starts this program. */
+export const readerCommand = (limits: typeof LIMITS): ReaderOptions => ({
   get command() {
     return ownCommand().command;
   },
   get args() {
     return [...ownCommand().args, "__read-files"];
   },
-  ...LIMITS,
+  ...limits,
 });
+
+/** Reads users' files outside the agent's process. There is one, so its limits hold for the node. */
+export const fileReader = new Reader<Readonly<ReaderJobs>>(readerCommand(LIMITS));
 
 /** Room for about a hundred usual projects. */
 const projects = new Remembered(512 * 1024);

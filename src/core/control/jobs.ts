@@ -43,7 +43,7 @@ export function runningJobs(view: View): RunningJob[] {
 /**
  * The job that keeps a new job of the whole stack from starting. A stack has one job, apart from
  * its deployment: a person's backup, restore or update does not wait for that. A move does, because
- * a task that stops for it would count as a failure.
+ * a task that stops for it would count as a failure. Nothing waits for a proof, which only uses a backup.
  */
 export function jobInTheWay(
   view: View,
@@ -51,7 +51,7 @@ export function jobInTheWay(
   wanted: Job["Kind"] | "scheduled",
 ): Job | undefined {
   return runningJobs(view).find(({ Stack, Kind }) =>
-    Stack === stack && Kind !== "removal" &&
+    Stack === stack && Kind !== "removal" && Kind !== "proof" &&
     (Kind !== "deployment" || wanted === "move" || wanted === "scheduled") &&
     // The same move again joins the first.
     !(Kind === "move" && wanted === "move")

@@ -23,6 +23,8 @@ export interface WatchedFeature extends WaysBack {
   problems?(view: View, nowMs: number): Iterable<Check>;
   /** Problems that are listed only if none of the `others` tells the same. */
   lastProblems?(view: View, others: readonly Problem[]): Iterable<Problem>;
+  /** The names of stacks whose trouble concerns nobody. No other subject contains such a name. */
+  silentStacks?(view: View): readonly string[];
   /** Decides what the whole list means for each app. */
   judgeApps?(
     view: View,
@@ -41,6 +43,8 @@ export function listProblems(view: View, nowMs: number, managers: Managers): Pro
   const features: readonly WatchedFeature[] = view.features;
   const absenceOf = (node: Node) =>
     features.map((one) => one.absenceOf?.(view, node)).find(Boolean);
+  const silent = features.flatMap((one) => one.silentStacks?.(view) ?? []);
+  const isTold = ({ Subject }: Check) => !silent.some((stack) => Subject.includes(stack));
   const checks = [
     [quorumCheck(managerCounts(managers))],
     [
@@ -56,12 +60,12 @@ export function listProblems(view: View, nowMs: number, managers: Managers): Pro
       service,
     ) => [...serviceChecks(view, service, nowMs)]),
   ].flatMap((some) =>
-    [...some].sort((a, b) => +(a.Subject > b.Subject) - +(a.Subject < b.Subject))
+    [...some].filter(isTold).sort((a, b) => +(a.Subject > b.Subject) - +(a.Subject < b.Subject))
   );
   const problems = checks.filter((check): check is Problem => "Kind" in check);
   const found = [
     ...problems,
-    ...features.flatMap((one) => [...one.lastProblems?.(view, problems) ?? []]),
+    ...features.flatMap((one) => [...one.lastProblems?.(view, problems) ?? []]).filter(isTold),
   ];
   const hasLeader = !managers.stale;
   const Problems = hasLeader ? found : found.map(withoutChanges);

@@ -156,8 +156,8 @@ export class OwnBackups {
         backups.records.write(backupOf(subject), piece, signal),
       "backup-after": ({ isSaved, ...subject }, { signal }) =>
         backups.commandsAfter(backupOf(subject), isSaved, signal),
-      "backup-tidy": ({ keep, prune, isFull, ownHistory, ...subject }, { signal }) =>
-        backups.tidy(backupOf(subject), { keep, prune, isFull, ownHistory }, signal),
+      "backup-tidy": ({ keep, spared, prune, isFull, ownHistory, ...subject }, { signal }) =>
+        backups.tidy(backupOf(subject), { keep, spared, prune, isFull, ownHistory }, signal),
     } satisfies SomeHandlers;
   }
 

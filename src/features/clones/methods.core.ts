@@ -1,4 +1,4 @@
-/** The control methods of clones. */
+/** The control methods of clones and proofs. */
 import type { Handlers } from "@/src/core/control/feature.ts";
 import { type ApplyCall, applyClone, type StartCall, startClone } from "./making/core/clone_job.ts";
 import {
@@ -7,6 +7,14 @@ import {
   recordDeleted,
   requestRemoval,
 } from "./removal/remove_clone.core.ts";
+import {
+  finishProof,
+  type PlaceCall,
+  placeProof,
+  type ProofRequest,
+  startProof,
+  type Verdict,
+} from "./proofs/core/proof_job.ts";
 
 interface Methods {
   "clone.start": { args: StartCall; result: { id: string } };
@@ -16,6 +24,9 @@ interface Methods {
   "clone.remove": { args: { name: string }; result: null };
   "clone.deleted": { args: DeletedCall; result: null };
   "clone.expire": { args: { name: string }; result: null };
+  "proof.start": { args: ProofRequest; result: { id: string } };
+  "proof.place": { args: PlaceCall; result: null };
+  "proof.finish": { args: { id: string; verdict: Verdict }; result: null };
 }
 
 declare module "@/src/core/control/methods.ts" {
@@ -28,4 +39,7 @@ export const methods: Handlers<keyof Methods> = {
   "clone.remove": requestRemoval,
   "clone.deleted": recordDeleted,
   "clone.expire": expireLeftover,
+  "proof.start": startProof,
+  "proof.place": placeProof,
+  "proof.finish": finishProof,
 };

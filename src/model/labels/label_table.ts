@@ -43,6 +43,7 @@ export const KNOWN_LABELS: readonly KnownLabel[] = [
   ...settable(["service"], "io.fleet.volumes", "io.fleet.volumes.shared"),
   ...settable(["service", "container"], "io.fleet.backup.before", "io.fleet.backup.after"),
   ...settable(["service", "container"], "io.fleet.backup.user", "io.fleet.backup.stop"),
+  ...settable(["service", "container"], "io.fleet.backup.test"),
   ...settable(["container"], "fleet.privileged", "fleet.devices"),
   ...settable(["secret", "config", "network"], "fleet.stacks"),
   ...settable(["service"], "fleet.resume"),

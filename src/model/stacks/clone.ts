@@ -55,6 +55,10 @@ export function checkIsNoClone(view: View, stack: string, lack: string): void {
   );
 }
 
+/** Whether the stack only exists to prove a backup. Whatever happens to it is the proof's result. */
+export const isProofClone = (view: View, stack: string | undefined): boolean =>
+  cloneOf(view, stack)?.IsProof === true;
+
 /** The folder that has all folders of the clone, on each node. */
 export const folderOfClone = (name: string): string => `${STACKS_FOLDER}/${name}`;
 

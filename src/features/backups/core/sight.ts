@@ -19,7 +19,7 @@ function showBackups(backups: StackBackups, { owns }: Sight): StackBackups | und
 
 /** The job of single volumes shows only the parts that the person sees. */
 function showJob(job: Objects["job"], { owns, visible }: Sight): Objects["job"] | undefined {
-  if (job.Stack !== undefined) return owns(job.Stack) ? job : undefined;
+  if (job.Stack !== undefined) return owns(job.Proves ?? job.Stack) ? job : undefined;
   const { Missing: _missing, ...shown } = job;
   const Parts = job.Parts.filter(({ Name }) => visible.get("volume", Name));
   return Parts.length > 0 ? { ...shown, Parts } : undefined;

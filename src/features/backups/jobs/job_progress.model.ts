@@ -13,6 +13,7 @@ export function jobProgress(job: JobState): JobProgress {
 function stepText({ Kind, Phase, Replacing }: JobState): string {
   if (Kind === "check") return "reading";
   if (Kind === "clone") return "copying the data";
+  if (Kind === "proof") return Phase === "start" ? "trying the clone" : "fetching the backup";
   if (Kind === "backup") {
     return Phase === "stop" ? "backing up, some tasks are stopped" : "backing up";
   }

@@ -51,7 +51,10 @@ export async function removeOldBackups(
 /** Has the node remove the snapshots. `removingBackups` keeps checks from calling them lost. */
 function tidyOnNode({ run, nodeId, signal }: Removal, request: TidyRequest): Promise<void> {
   const link = { ...run, signal };
+  // The newest backup that is known to start stays, because all later ones may fail their proofs.
+  const spared = run.store.get("backup", request.stack ?? "")?.GoodProof?.Backup;
+  const args = { ...request, ...(spared !== undefined && { spared }) };
   // `link` also serves as the call's options, to which it gives `signal`.
-  const call = () => callNode(link, nodeId, BACKUP_CALLS["backup-tidy"], request, link);
+  const call = () => callNode(link, nodeId, BACKUP_CALLS["backup-tidy"], args, link);
   return retrying(link, nodeId, () => removingBackups(run, call));
 }

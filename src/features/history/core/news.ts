@@ -5,6 +5,7 @@ import { nodeName } from "@/src/model/nodes/node.ts";
 import type { TableName } from "@/src/model/objects.ts";
 import { replicasOf, type Service } from "@/src/model/services/service.ts";
 import { isStopped } from "@/src/model/services/stopped.ts";
+import { isProofClone } from "@/src/model/stacks/clone.ts";
 import { copyFate, stoppedCopies } from "@/src/model/data/stopped_copies.ts";
 import { DATA_MOVES, INTERRUPTED, type Task } from "@/src/model/tasks/task.ts";
 import { poorHealth } from "@/src/model/tasks/task_health.ts";
@@ -48,7 +49,18 @@ export function newsOf(changes: readonly Applied[], view: View, nowMs: number): 
     const what = ofUpdate(change) ?? (whole ? undefined : ofSpec(change, Author));
     return what ? [{ ...own, Service: Spec.Name ?? "", ...what }] : [];
   });
-  return [...ofObjects.filter(standsAlone), ...ofServices, ...takenDown.values()];
+  const all = [...ofObjects.filter(standsAlone), ...ofServices, ...takenDown.values()];
+  return withoutProofs(all, view);
+}
+
+/** The clone of a proof is no app. */
+function withoutProofs(all: News[], view: View): News[] {
+  const isApp = (name: string) => !isProofClone(view, name);
+  return all.flatMap((news) => {
+    if (news.Apps.every(isApp)) return news;
+    const Apps = news.Apps.filter(isApp);
+    return Apps.length > 0 || news.Kind.startsWith("node-") ? { ...news, Apps } : [];
+  });
 }
 
 /** Taking a stack down is news only together with the removal of its services. */
@@ -56,11 +68,12 @@ const standsAlone = ({ Kind }: News): boolean => Kind !== "taken-down";
 
 /** The news that the objects still show. A leader can end before it has stored them. */
 export function newsInState(view: View): News[] {
-  return watchedTables(view).flatMap((table) =>
+  const all = watchedTables(view).flatMap((table) =>
     [...view.all(table)].flatMap((object) =>
       ofObject({ op: "create", table, object } as Applied, view)
     )
-  ).filter(standsAlone);
+  );
+  return withoutProofs(all.filter(standsAlone), view);
 }
 
 function ofObject(change: Applied, view: View): News[] {

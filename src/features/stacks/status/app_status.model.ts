@@ -1,5 +1,5 @@
 /** The whole answer to `GET /fleet/status`. Machines are given by their names. */
-import type { Action, AppState, NextStep, ProblemName } from "@/src/model/app_verdict.ts";
+import type { Action, AppState, NextStep, ProblemName, Tone } from "@/src/model/app_verdict.ts";
 import type { CopyStretch } from "@/src/model/data/copy_stretch.ts";
 import type { OutsideContainers } from "@/src/model/networks/outside_words.ts";
 import type { MachineState } from "@/src/model/nodes/machine_state.ts";
@@ -52,6 +52,8 @@ export interface AppStatus {
   /** A sentence for each service that is closed at the public address of its machine. Never empty. */
   readonly Closed?: readonly string[];
   readonly Backup: AppBackup;
+  /** When a proof has last started it from its backup, or why none can. */
+  readonly Proof?: { readonly tone: Tone; readonly text: string };
   readonly Standby: StandbyState;
   /** Whether some of its data exists only once, with neither a standby copy nor a backup. */
   readonly HasUnprotectedData: boolean;

@@ -54,6 +54,7 @@ export function notesOf(app: AppStatus, situation: Situation, isDetailed: boolea
     ...(app.Closed ?? []).map((text) => warning("Ports", text)),
     ...readyStandbyNotes(app),
     ...outlookNotes(app, situation).slice(0, isDetailed ? undefined : 1),
+    ...app.Proof ? [{ topic: "Backup", needsTopic: true as const, ...app.Proof }] : [],
     ...noteIfAny("Copies", stretchWords(app)),
     ...noteIfAny("Standby", situation.IsSettling ? undefined : standbyWords(app)),
     ...app.Crowded.map((crowded) => warning("Replicas", crowdedText(crowded))),

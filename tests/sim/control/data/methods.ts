@@ -126,6 +126,11 @@ export const REASONS: Readonly<Record<string, readonly string[]>> = {
       "stack.blanks",
       "stack.plan-backups",
     ],
+  "only touches the clone of a proof, and tests/scenario/clones has its faults": [
+    "proof.start",
+    "proof.place",
+    "proof.finish",
+  ],
   "only writes an entry of the audit log": [
     "stack.download",
     "stack.restore-path",

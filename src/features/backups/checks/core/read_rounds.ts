@@ -3,11 +3,12 @@
  * takes too long for one day.
  */
 import { timeMs } from "@/src/model/meta.ts";
+import type { ProofResult } from "../../records/model/proof.ts";
 import type { ReadRound } from "../../records/model/repository_check.ts";
 
 export const DAY_MS = 24 * 60 * 60_000;
 /** The default daily limit: about ten minutes for a USB disk, and an hour at 100 Mbit/s. */
-const DAILY_BYTES = 50 * 2 ** 30;
+export const DAILY_BYTES = 50 * 2 ** 30;
 /** A round usually takes four weeks. */
 const USUAL_SUBSETS = 28;
 /** A small repository is read in fewer days, in subsets of about this size. */
@@ -50,11 +51,18 @@ export function isInSubset(packId: string, round: ReadRound): boolean {
  * From when on the next subset may be read: 0 before the first round, and Infinity if the limit is
  * 0. Usually that is a day after the last subset. A subset of three times the daily limit is followed
  * by a wait of three days.
+ * @param proofs the last proof of each app. What they have read since that subset counts with it.
  */
-export function nextReadMs(round: ReadRound | undefined, dailyBytes: number = DAILY_BYTES): number {
+export function nextReadMs(
+  round: ReadRound | undefined,
+  dailyBytes: number = DAILY_BYTES,
+  proofs: readonly ProofResult[] = [],
+): number {
   if (dailyBytes === 0) return Infinity;
   if (!round) return 0;
   const subsetBytes = round.Bytes / round.Shares;
-  const days = Math.max(1, subsetBytes / dailyBytes);
+  const proofBytes = proofs.filter(({ At }) => timeMs(At) > timeMs(round.LastAt))
+    .reduce((sum, { ReadBytes = 0 }) => sum + ReadBytes, 0);
+  const days = Math.max(1, (subsetBytes + proofBytes) / dailyBytes);
   return timeMs(round.LastAt) + days * DAY_MS - EARLY_MS;
 }

@@ -8,6 +8,7 @@ import type { JobRun } from "../../jobs/job_run.leader.ts";
 import { nextReadMs } from "../core/read_rounds.ts";
 import { CHECK_CALLS, type Inspection } from "../check_calls.model.ts";
 import { type CheckRequest, CHECKS, currentCheck } from "../../records/model/repository_check.ts";
+import { lastProofs } from "../../records/model/stack_backup.ts";
 import { removingBackups } from "./removed_backups.ts";
 import {
   type BackupActivity,
@@ -52,7 +53,8 @@ async function checkRegularly(
   const { store, clock } = check.run;
   const startMs = clock.now();
   // `Round` is the stored progress in reading all data back, subset by subset.
-  const isSubsetDue = (): boolean => nextReadMs(currentCheck(store)?.Round, dailyBytes) <= startMs;
+  const isSubsetDue = (): boolean =>
+    nextReadMs(currentCheck(store)?.Round, dailyBytes, lastProofs(store)) <= startMs;
   const { damage } = await inspect(check, { read: isSubsetDue() ? "subset" : "nothing" });
   // A restore has met changed data, which the daily subsets might reach only in weeks. So all data
   // is read now, unless a person has set a daily limit.

@@ -15,7 +15,8 @@ export const backupJobs = (view: View): RunningJob[] =>
   [...view.all("job")].map((job) => listedJob(view, job));
 
 function listedJob(view: View, job: DataJob): RunningJob {
-  const { ID, Kind, Stack, Parts } = job;
+  // People know a proof by its app, and not by its clone.
+  const { ID, Kind, Parts, Proves: Stack = job.Stack } = job;
   return {
     ID,
     Kind,

@@ -19,13 +19,15 @@ export const JobPart = obj({ ...StackPart.entries, RealPath: opt(str) });
 export type JobPart = Infer<typeof JobPart>;
 
 /** The kinds that make a new stack from another one's data. The feature `clones` has their steps. */
-const CLONE_KINDS = ["clone"] as const;
+const CLONE_KINDS = ["clone", "proof"] as const;
 export type CloneKind = typeof CLONE_KINDS[number];
 
 export const jobFields = {
   Kind: oneOf([...JOB_KINDS, ...CLONE_KINDS]),
   /** Set if the job takes a whole stack. Its version and services then come with the parts. */
   Stack: opt(str),
+  /** The app whose backup a proof tries. `Stack` is then the clone that starts from it. */
+  Proves: opt(str),
   StartedAt: str,
   Author: str,
   /**
@@ -103,6 +105,9 @@ export const isOfStack = (job: DataJob): job is StackJob => job.Stack !== undefi
 export const makesClone = <Job extends Pick<DataJob, "Kind">>(
   job: Job,
 ): job is Job & { readonly Kind: CloneKind } => CLONE_KINDS.some((kind) => kind === job.Kind);
+
+export const jobsOfKind = (view: View, kind: DataJob["Kind"]): DataJob[] =>
+  [...view.all("job")].filter(({ Kind }) => Kind === kind);
 
 /** A stack has at most one job of its own. The jobs of its single volumes do not count. */
 export function jobOfStack(view: View, stack: string): StackJob | undefined {

@@ -128,6 +128,8 @@ declare module "@/src/model/objects.ts" {
   }
 }
 
+export const storedChecks = (view: View): Checks | undefined => view.get("check", CHECKS);
+
 /** The record of the repository that the cluster uses now. */
 export function currentCheck(view: View): RepositoryCheck | undefined {
   return checkOf(view, clusterOf(view)?.BackupRepository?.ID);

@@ -41,6 +41,7 @@ import { Blank } from "@/src/model/data/blank_data.ts";
 import { Originals } from "@/src/model/project_files/originals_schema.ts";
 import { storedStack } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import { type DataJob, jobFields } from "./data_job.ts";
+import { proofFields, type ProofResult } from "./proof.ts";
 
 /** The id, in the table `backup`, of the entry whose plan covers all stacks. */
 export const ALL_STACKS = "*";
@@ -107,6 +108,7 @@ export const StackBackups = obj({
    */
   Filled: opt(list(str)),
   LastRestore: opt(StackResult),
+  ...proofFields,
 });
 export type StackBackups = Infer<typeof StackBackups>;
 
@@ -118,6 +120,12 @@ declare module "@/src/model/objects.ts" {
 
 export const backupsOfStack = (view: View, stack: string): StackBackups | undefined =>
   view.get("backup", stack);
+
+export const backupsOfAllStacks = (view: View): StackBackups[] => [...view.all("backup")];
+
+/** The last proof of each stack. */
+export const lastProofs = (view: View): ProofResult[] =>
+  backupsOfAllStacks(view).flatMap(({ LastProof }) => LastProof ?? []);
 
 /** The stack's newest backup that has saved data. It can be partial. */
 export function newestBackup(view: View, stack: string): StackResult | undefined {

@@ -98,11 +98,13 @@ function isInHistory(snapshot: Listed, data: Data, retention: VolumeRetention): 
 /**
  * The snapshots to delete among this cluster's snapshots of one stack. Parts that no remaining
  * record names are deleted.
+ * @param spared the id of a backup that stays
  */
 export function oldStackSnapshots(
   found: readonly Listed[],
   keep: KeepRules,
   access: RepositoryAccess,
+  spared?: string,
 ): Listed[] {
   const snapshots = found
     .filter((snapshot) => !hasTag(snapshot, STATE) && isOfCluster(snapshot.tags, access));
@@ -112,6 +114,7 @@ export function oldStackSnapshots(
   const pinned = keptForLosses(
     lossesOfStacks(stackBackupsIn(found), new SnapshotOrigins(found, access)),
   );
+  if (spared !== undefined) pinned.add(shortResticId(spared));
   const old = backups.filter((backup) =>
     !kept.has(backup) && !pinned.has(shortResticId(backup.id))
   );

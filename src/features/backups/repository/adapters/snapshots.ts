@@ -18,6 +18,8 @@ const DISCARD_MS = 60_000;
 /** The options for removing old backups. */
 export interface Tidying {
   readonly keep: KeepRules;
+  /** The id of a stack's backup that stays, whatever `keep` says. */
+  readonly spared?: string | undefined;
   /** Whether to delete also the data that no snapshot needs any more. */
   readonly prune: boolean;
   /** Set after a backup has found the repository full. */
@@ -62,12 +64,13 @@ export class Snapshots {
    */
   async tidyStack(
     stack: string,
-    { keep, ...pruning }: Tidying,
+    { keep, spared, ...pruning }: Tidying,
     signal: AbortSignal,
   ): Promise<string[]> {
     await this.#restic.clearLocks(signal);
     const found = await listForRemoval(this.#restic, [STACK + stack, STATE], signal);
-    return await this.#forget(oldStackSnapshots(found, keep, this.#access), pruning, signal);
+    const old = oldStackSnapshots(found, keep, this.#access, spared);
+    return await this.#forget(old, pruning, signal);
   }
 
   /**

@@ -139,6 +139,8 @@ export const BACKUP_CALLS = callTable({
     args: obj({
       ...subject,
       keep: maybe(KeepRules, {}),
+      /** The id of a stack's backup that stays, whatever `keep` says. */
+      spared: opt(str),
       /**
        * Limits `keep` to this node's snapshots, because other nodes use this name for other data.
        */

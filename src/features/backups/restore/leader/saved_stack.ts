@@ -30,13 +30,13 @@ export async function recordToRestore(run: JobRun, job: StackJob): Promise<Stack
 }
 
 /** The node that reads the backup's record and images, if possible one that gets data. */
-function repositoryNode(view: View, job: StackJob): string {
+export function repositoryNode(view: View, job: StackJob): string {
   const ready = nodesForBackups(view).map(({ ID }) => ID);
   const targets = job.Parts.map(({ NodeID }) => NodeID);
   return targets.find((id) => ready.includes(id)) ?? ready[0] ?? targets[0]!;
 }
 
-function readRecord(run: JobRun, job: StackJob): Promise<StackRecord> {
+export function readRecord(run: JobRun, job: StackJob): Promise<StackRecord> {
   const { store } = run;
   const nodeId = repositoryNode(store, job);
   const request = { access: repositoryAccess(store), snapshot: job.Backup! };
@@ -117,12 +117,17 @@ async function pullImage(run: JobRun, spec: ServiceSpec): Promise<void> {
 /** @throws FleetError if neither the cluster nor the repository has the whole image */
 function restoreImage(run: JobRun, nodeId: string, saved: SavedImage): Promise<void> {
   return restoreSavedImage(run, saved, async () => {
-    await fetchFiles(run, nodeId, saved);
+    await fetchImageFiles(run, nodeId, saved);
     return nodeId;
   });
 }
 
-async function fetchFiles(run: JobRun, nodeId: string, { Parts }: SavedImage): Promise<void> {
+/** Reads the image from the repository. @throws FleetError not-found if a file of it is lost */
+export async function fetchImageFiles(
+  run: JobRun,
+  nodeId: string,
+  { Parts }: SavedImage,
+): Promise<void> {
   const request = { access: repositoryAccess(run.store), images: [imageId(Parts[0]!.Digest)] };
   const call = STATE_CALLS["backup-images-fetch"];
   const { files, problems } = await callWithRetries(run, nodeId, call, request);

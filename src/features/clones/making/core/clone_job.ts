@@ -11,11 +11,7 @@ import {
 import { endJob } from "@/src/features/backups/jobs/core/job_ends.ts";
 import { recordPart } from "@/src/features/backups/jobs/core/stack_job_results.ts";
 import { restorerOf } from "@/src/features/backups/records/core/stack_records.ts";
-import {
-  type CloneKind,
-  jobOfStack,
-  makesClone,
-} from "@/src/features/backups/records/model/data_job.ts";
+import { type CloneKind, jobOfStack } from "@/src/features/backups/records/model/data_job.ts";
 import { markClone } from "@/src/features/stacks/records/core/clone_records.ts";
 import {
   type ServicesToRestore,
@@ -95,7 +91,7 @@ export function refuseUnfinishedClone(
 ): Settled {
   const name = stackOf({ Spec });
   const job = jobOfStack(tx, name);
-  if (job && makesClone(job) && job.Phase !== "start") {
+  if (job?.Kind === "clone") {
     throw new FleetError("conflict", `the clone ${name} is being made: deploy it afterwards`);
   }
   if (isBeingRemoved(tx, name)) {

@@ -79,7 +79,9 @@ export function stateOfClone(
   const past = (original.Past ?? [])
     .map((task) => ({ ...task, Service: ownDataName(clone, task.Service) }));
   const state: StackState = {
-    Services: services.map((spec) => withFolderNodes(renaming, spec)),
+    Services: services.map((spec) =>
+      withFolderNodes(renaming, clone.IsProof ? yielding(spec) : spec)
+    ),
     Networks: networks,
     Files: original.Files.map((file) => renamedFile(renaming, file)),
     Data: original.Data.map((entry) => renamedEntry(renaming, entry)),
@@ -87,6 +89,17 @@ export function stateOfClone(
     ...(original.Version && { Version: renamedVersion(renaming, original.Version) }),
   };
   return { state, notes };
+}
+
+/** The highest value. When memory runs out, the kernel kills such a process first. */
+const FIRST_TO_KILL = 1_000;
+
+/** A proof's service reserves nothing that a live app could need. */
+function yielding(spec: ServiceSpec): ServiceSpec {
+  const task = spec.TaskTemplate ?? {};
+  const { Reservations: _, ...Resources } = task.Resources ?? {};
+  const ContainerSpec = { ...task.ContainerSpec, OomScoreAdj: FIRST_TO_KILL };
+  return { ...spec, TaskTemplate: { ...task, Resources, ContainerSpec } };
 }
 
 /** The clone's name for a part. A replica's volume with a random name gets its usual one. */

@@ -107,7 +107,9 @@ function checkRequest(view: View, { name, source: { stack }, person }: DraftRequ
 }
 
 /** @throws FleetError invalid for an unknown key; conflict for a service that cannot be sealed */
-function chosenServices({ source: { stack, state }, without = [] }: DraftRequest): ServiceSpec[] {
+function chosenServices(
+  { source: { stack, state }, without = [], isProof }: DraftRequest,
+): ServiceSpec[] {
   const keyOf = ({ Name = "" }: ServiceSpec) => Name.slice(stack.length + 1);
   const leftOut = without.map((key) => stackService(stack, key));
   const unknown = without.find((_, i) => !state.Services.some(({ Name }) => Name === leftOut[i]));
@@ -123,7 +125,8 @@ function chosenServices({ source: { stack, state }, without = [] }: DraftRequest
   if (unsealable.length === 0) return specs;
   const reasons = unsealable.map((spec) => `${keyOf(spec)} ${whyNotSealable(spec)}`).join(", and ");
   const flags = unsealable.map((spec) => `--without ${shellWord(keyOf(spec))}`).join(" ");
-  const wayOut = unsealable.length < specs.length ? `: leave that out with ${flags}` : "";
+  const mayLeaveOut = !isProof && unsealable.length < specs.length;
+  const wayOut = mayLeaveOut ? `: leave that out with ${flags}` : "";
   throw cannotClone("service", `${stack} cannot be sealed, because ${reasons}${wayOut}`);
 }
 

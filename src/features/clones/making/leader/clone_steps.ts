@@ -32,15 +32,14 @@ interface Staged extends Original {
   readonly at: string;
 }
 
-/** Afterwards the clone's services exist. A job of another kind then has the phase `start`. */
-export const makeClone: Steps<StepContext, void> = beginWith(readOriginal)
-  .followedBy(stageData)
-  .followedBy(createServices);
+/** Afterwards the clone's data is in place, and no container uses it yet. */
+export const stageClone: Steps<StepContext, Staged | undefined> = beginWith(readOriginal)
+  .followedBy(stageData);
 
 export const cloneJob: JobKind<StepContext, StepContext> = {
   maxAtOnce: 2,
   open: (context) => context,
-  steps: makeClone,
+  steps: stageClone.followedBy(createServices),
 };
 
 const jobOf = (run: StepContext): StackJob => run.job() as StackJob;
@@ -100,7 +99,8 @@ function sourceText(view: View, job: StackJob, clone: Clone): string {
   return JSON.stringify([data, nodes, images]);
 }
 
-async function createServices(run: StepContext, staged: Staged | undefined): Promise<void> {
+/** This ends the job of a clone. A proof then has the phase `start`. */
+export async function createServices(run: StepContext, staged: Staged | undefined): Promise<void> {
   if (!staged) return;
   const { store } = run;
   const job = jobOf(run);

@@ -5,6 +5,7 @@ import { isGone, isLive } from "@/src/core/orchestrator/slots.ts";
 import { isScratch } from "@/src/model/data/task_data.ts";
 import type { Volume, VolumePlace } from "@/src/model/data/volume.ts";
 import type { Service } from "@/src/model/services/service.ts";
+import { isProofClone } from "@/src/model/stacks/clone.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import { clusterOf, type View } from "@/src/model/view.ts";
 
@@ -24,11 +25,12 @@ export interface AppData {
   readonly place: VolumePlace;
 }
 
-/** All apps, sorted by name. The cluster's own proxy and one-off containers belong to none. */
+/** All apps, sorted by name. The cluster's proxy, one-off containers and proofs belong to none. */
 export function listApps(view: View): App[] {
   const proxyId = clusterOf(view)?.Web?.ServiceID;
   const services = [...view.all("service")]
     .filter(({ ID, OneOff }) => ID !== proxyId && !OneOff)
+    .filter((service) => !isProofClone(view, stackOf(service)))
     .sort((a, b) => serviceName(a) < serviceName(b) ? -1 : 1);
   const data = dataByService(view);
   const groups = Map.groupBy(services, (service) => {

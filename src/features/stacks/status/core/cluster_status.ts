@@ -24,9 +24,9 @@ import type { AppHome, AppStatus, ClusterStatus, MachineStatus } from "../app_st
 import { type App, listApps } from "./apps.ts";
 import { crowdingIn } from "./crowding.ts";
 import { outlooksOf } from "./outlooks.ts";
-import { backupOfApp, hasUnprotectedData } from "./protection.ts";
+import { backupOfApp, hasUnprotectedData, proofOfApp } from "./protection.ts";
 import { closedNotes } from "@/src/model/ports/public_ports.ts";
-import { cloneOf } from "@/src/model/stacks/clone.ts";
+import { cloneOf, isProofClone } from "@/src/model/stacks/clone.ts";
 
 /** The screen names an app for this long after `fleet down`. */
 const JUST_DOWN_MS = 24 * 3_600_000;
@@ -55,6 +55,7 @@ export function clusterStatus(
     const Address = appAddress(view, app.services);
     const Closed = closedNotes(view, app.services);
     const clone = app.kind === "stack" ? cloneOf(view, app.name) : undefined;
+    const Proof = proofOfApp(view, app, nowMs);
     const runsOn = machinesOf(view, app);
     const hasStandby = app.kind === "stack" && standbyOf(view, app.name) !== undefined;
     const OutsideContainers = outsideContainers(view, app.services)
@@ -69,6 +70,7 @@ export function clusterStatus(
       ...(Address && { Address }),
       ...(Closed.length > 0 && { Closed }),
       Backup: backupOfApp(view, app),
+      ...(Proof && { Proof }),
       Standby: app.kind === "stack" ? standbyState(view, app.name, nowMs, sets) : { State: "off" },
       HasUnprotectedData: hasUnprotectedData(view, app),
       IfMachineDies: outlooks.get(app) ?? [],
@@ -76,7 +78,9 @@ export function clusterStatus(
       ...(OutsideContainers.length > 0 && { OutsideContainers }),
     };
   });
-  const TakenDown = stackNames(view).filter((name) => !stacks.has(name)).sort();
+  const TakenDown = stackNames(view).filter((name) =>
+    !stacks.has(name) && !isProofClone(view, name)
+  ).sort();
   const JustTakenDown = TakenDown.filter((name) => nowMs - takenDownMs(view, name) < JUST_DOWN_MS);
   const [unfinished] = Problems.filter(({ Kind }) => Kind === "node-version");
   return {

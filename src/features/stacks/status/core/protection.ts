@@ -12,7 +12,9 @@ import {
   backupCheck,
   currentCheck,
 } from "@/src/features/backups/records/model/repository_check.ts";
-import type { AppBackup } from "../app_status.model.ts";
+import { proofWords } from "@/src/features/backups/records/model/proof_words.ts";
+import type { AppBackup, AppStatus } from "../app_status.model.ts";
+import { agoText } from "../words.model.ts";
 import type { App, AppData } from "./apps.ts";
 import { cloneOf } from "@/src/model/stacks/clone.ts";
 
@@ -40,6 +42,11 @@ function backupOfProjectFiles(view: View, app: App): AppBackup {
   const Kind = Missing ? "partial" : "whole";
   const hasFailed = stackBackups(view, app)?.LastBackup?.Problem !== undefined;
   return hasFailed ? { Kind, At, HasFailedSince: true } : { Kind, At };
+}
+
+/** When the app has last started from its backup. Undefined before its first proof. */
+export function proofOfApp(view: View, app: App, nowMs: number): AppStatus["Proof"] {
+  return proofWords(stackBackups(view, app) ?? {}, (time) => agoText(time, nowMs));
 }
 
 /** Whether some data has neither a standby copy nor a backup that can be read. */
