@@ -12,7 +12,7 @@ const ACTING = new Set(
   drain edit eject enable end exec heal init join kill leave login logout move net open password pause promote
   prune push rebalance recover rename renumber share reset restart restore resume retry revoke rm rollback
   attach commit export unpause rotate-keys run scale set ssh start stop swarm sync test unlock up update upgrade use use-copy
-  off on standby reset-factor port build cp pull top wait repair checkout failover home unprotect`
+  off on standby reset-factor port build cp pull top wait repair checkout clone failover home unprotect`
     .split(/\s+/),
 );
 /** These print files for other programs. */

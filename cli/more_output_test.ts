@@ -147,6 +147,7 @@ const CASES: readonly (readonly string[])[] = [
   ["volume", "update", "db_data"],
   ["volume", "use-copy", "--yes", "db_data"],
   ["stack", "checkout", "shop"],
+  ["stack", "clone", "--dry-run", "shop", "shop-test"],
   ["stack", "failover", "--dry-run", "--all"],
   ["stack", "failover", "blog"],
   ["stack", "failover"],

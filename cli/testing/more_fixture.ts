@@ -255,6 +255,13 @@ const ROUTES: Readonly<Record<string, unknown>> = {
     Notes: ["./data is the app's data, and stays in /srv/shop/data on its node"],
     Command: "fleet up",
   },
+  "POST /fleet/stacks/shop/clone": {
+    Name: "shop-test",
+    Lines: ["volume shop_db: copied to h2"],
+    Warnings: [
+      "volume shop-test_cache begins empty, because the source has no files of it to copy",
+    ],
+  },
   "GET /fleet/failovers": {
     Leader: { Kind: "one-of-two", Own: "h2", Lost: "h1" },
     Apps: [

@@ -33,6 +33,13 @@ export const SIMULATED_WITH_PROMISES: readonly ControlMethod[] = [
 /** These methods cannot touch tasks or data. */
 export const REASONS: Readonly<Record<string, readonly string[]>> = {
   "tests/sim/control/promise gives its apps standbys": ["stack.standby"],
+  "touches only a clone's own services and data; tests/scenario/clones has its faults": [
+    "clone.start",
+    "clone.apply",
+    "clone.remove",
+    "clone.deleted",
+    "clone.expire",
+  ],
   "ends only a notice": ["failover.dismiss"],
   "tests/sim/control/promise has them among its jobs": SIMULATED_WITH_PROMISES,
   "changes only who may join or log in": [
