@@ -99,11 +99,12 @@ Deno.test("an account without the limit finds the marker on the same routes", as
   );
   const found = await leaks(made, narrowing, (method, path) => withoutWaiting(app, method, path));
   const silent = narrowing.map(({ path }) => path).filter((path) => !found.has(`GET ${path}`));
-  // These have only numbers of other apps, or need a repository or a public node.
+  // These have only numbers of other apps, or need a repository, a clone or a public node.
   // The guard checks their stack.
   assert.deepEqual(silent, [
     ...["/_ping", "/nodes", "/nodes/:id", "/fleet/info"],
     ...["backup-files", "backup-download", "changes"].map((end) => `/fleet/stacks/:stack/${end}`),
+    "/fleet/stacks/:stack/clone",
     "/fleet/closed-ports",
     "/fleet/floating",
   ]);
