@@ -75,11 +75,14 @@ export class HomeLab {
     });
   }
 
-  /** Waits until the shop's copy has at least this age, which must be less than a minute. */
+  /** Waits until the shop's copy has at least this age, or until the next copy is almost due. */
   async untilCopyHasAge(ageMs: number): Promise<void> {
     await this.until(`the shop's copy is ${ageMs} ms old`, async () => {
       const [fate] = (await this.app("shop")).IfMachineDies;
-      return fate?.Kind === "fails-over" && Date.now() - Date.parse(fate.Loss.CopyAt) >= ageMs;
+      if (fate?.Kind !== "fails-over") return false;
+      // Cheap copies come early. Each promise allows for a copy that is late.
+      const almostDueMs = fate.Loss.UpToMs * 2 / 3 - 6_000;
+      return Date.now() - Date.parse(fate.Loss.CopyAt) >= Math.min(ageMs, almostDueMs);
     });
   }
 
