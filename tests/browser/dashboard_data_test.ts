@@ -58,6 +58,7 @@ const STEPS: Record<string, (page: Page, h1: HomeHost) => Promise<void>> = {
   "a file that was put back gives way to the former one": bringBack,
   "a domain gets a login, another name, and goes": changeDomain,
   "the page and fleet stats say what fills the disks": showDiskUse,
+  "the app and a backup are cloned, and a clone goes with its data": cloneApp,
   "a removed app that is restored has a last backup": restoreRemoved,
 };
 
@@ -163,6 +164,42 @@ async function showDiskUse(page: Page, h1: HomeHost): Promise<void> {
   await open(page, "#/nodes");
   await page.click("main a:text-is('h1')");
   await look(page, "machine", `[data-disk-use] dd:text-is('${bytes(shop.OldDataBytes!)}')`);
+}
+
+async function cloneApp(page: Page, h1: HomeHost): Promise<void> {
+  const clone = async (name: string) => {
+    await page.getByLabel("Name of the clone").fill(name);
+    await page.waitForSelector("dialog .plan:has-text('copied to')");
+    await look(page, `clone-${name}`, "dialog[open]");
+    await page.click("dialog button:text-is('Clone')");
+    await page.waitForSelector(`h1:has-text('${name}')`);
+    await page.waitForSelector(`tr:has-text('${name}_web'):has-text('1 of 1')`);
+    return await h1.sh(`fleet exec ${name}_web cat /www/index.html </dev/null`);
+  };
+  await open(page, "#/stack/shop");
+  await page.click("text=Clone…");
+  await page.getByLabel("Name of the clone").fill("shop");
+  await page.waitForSelector("dialog .failure");
+  assert.match(await clone("shop-now"), /^edited/);
+  await look(page, "clone", "[data-note]:has-text('sealed clone of shop')");
+  assert.doesNotMatch(await page.innerText("main"), /Clone…|Back up…|Standby/);
+  await open(page, "#/volumes/backups/all/shop_files");
+  await page.click("text=Clone…");
+  assert.match(await clone("shop-then"), /^saved/);
+  await open(page, "#/stacks");
+  await look(page, "apps", "td:has-text('clone of shop')");
+  await open(page, "#/volumes");
+  await page.waitForSelector("[data-app=shop-now]:has-text('A clone has no backups')");
+  await page.waitForSelector("text=Every app with data has a schedule");
+
+  for (const name of ["shop-now", "shop-then"]) {
+    await open(page, `#/stack/${name}`);
+    await page.waitForSelector("[data-note]:has-text('clone of shop')");
+    await page.click(".page-head >> text=Remove…");
+    await submit(page);
+  }
+  const isGone = async () => !/shop-/.test(await h1.sh("fleet volume ls; fleet stack ls"));
+  await until("nothing of the clones is left", isGone, TIMEOUT_MS);
 }
 
 async function restoreRemoved(page: Page, h1: HomeHost): Promise<void> {

@@ -11,6 +11,7 @@ import { ApiFailure, getJson } from "../api.ts";
 import { bytes, dateTime } from "../format.ts";
 import { useLoaded, useParameter } from "../hooks.ts";
 import { Bar, Dot, Empty, Facts, Failure, Name, Table, WhenLoaded } from "../parts/basics.tsx";
+import { CloneApp } from "../pages/clone.tsx";
 import { checkState } from "./check_state.ts";
 import { BackUp, CancelJob, PlanBackups, Restore } from "./dialogs.tsx";
 import { backupsPage, volumePath } from "./paths.ts";
@@ -25,7 +26,7 @@ type Shown = Partial<ShownVolume> & {
   readonly Backups?: BackupSummary;
 };
 
-/** The backups of one volume or folder. The parameters `do` and `restore` name the open dialog. */
+/** The backups of one volume or folder. The parameters `do`, `restore` and `clone` name the open dialog. */
 export function Backups({ name }: { name: string }) {
   const [asked, ask] = useParameter("do");
   const close = () => ask("");
@@ -135,8 +136,10 @@ function Progress({ job: { Kind, Phase, Problem, Bytes = 0 } }: { job: VolumeJob
 /** Reading the repository is slow, so the list loads again only after the backup `newest`. */
 function Snapshots({ name, newest }: { name: string; newest: string | undefined }) {
   const [chosen, choose] = useParameter("restore");
+  const [clonedId, clone] = useParameter("clone");
   const path = `${SNAPSHOTS}?volume=${encodeURIComponent(name)}`;
   const loaded = useLoaded(newest, (signal) => getJson<Snapshot[]>(path, signal));
+  const cloned = loaded.kind === "there" && loaded.value.find(({ ID }) => ID === clonedId);
   return (
     <>
       <WhenLoaded of={loaded}>
@@ -174,6 +177,14 @@ function Snapshots({ name, newest }: { name: string; newest: string | undefined 
                       >
                         Restore… <span class="hidden-text">{ID}</span>
                       </button>
+                      {rest.Stack && (
+                        <button
+                          type="button"
+                          onClick={() => clone(ID)}
+                        >
+                          Clone… <span class="hidden-text">{ID}</span>
+                        </button>
+                      )}
                     </td>
                   </tr>
                 ))}
@@ -181,6 +192,13 @@ function Snapshots({ name, newest }: { name: string; newest: string | undefined 
             )}
       </WhenLoaded>
       {chosen && <Restore name={name} snapshot={chosen} onClose={() => choose("")} />}
+      {cloned && (
+        <CloneApp
+          source={cloned.Stack!}
+          backup={cloned.Moment}
+          onClose={() => clone("")}
+        />
+      )}
     </>
   );
 }

@@ -44,7 +44,7 @@ export function StackData(
   const load = (signal: AbortSignal) => getJson<StackDataStatus>(`${pathOf(name)}/data`, signal);
   const loaded = useLoaded(`${name} ${asked}`, load, STATUS_EVERY_MS);
   const hasOthers = useStore().list("node").length > 1;
-  if (loaded.kind !== "there") return null;
+  if (loaded.kind !== "there" || loaded.value.IsClone) return null;
   const status = loaded.value;
   const props = { status, onClose: () => backTo(`#/stack/${name}`) };
   const hasFiles = status.Data.length > 0 || status.ProjectFiles !== undefined;

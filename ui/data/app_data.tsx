@@ -28,7 +28,7 @@ export function AppDataCard({ data, isOpen }: { data: AppData; isOpen: boolean }
           </a>
         </h2>
         <div class="buttons">
-          {status && actions.map(([page, label, isAllowed]) =>
+          {status && !status.IsClone && actions.map(([page, label, isAllowed]) =>
             isAllowed && (
               <a
                 key={page}
@@ -42,13 +42,15 @@ export function AppDataCard({ data, isOpen }: { data: AppData; isOpen: boolean }
           )}
         </div>
       </div>
-      <Facts
-        rows={{
-          "Last backup": <Dot {...backupState(used, Date.now(), problems)} />,
-          Checked: <Dot {...volumesCheckState(used)} />,
-          "Next backup": nextBackup(data),
-        }}
-      />
+      {status?.IsClone ? <p class="soft">A clone has no backups.</p> : (
+        <Facts
+          rows={{
+            "Last backup": <Dot {...backupState(used, Date.now(), problems)} />,
+            Checked: <Dot {...volumesCheckState(used)} />,
+            "Next backup": nextBackup(data),
+          }}
+        />
+      )}
       <Warnings of={[status?.Problem, lacked[0] && `Not in backups: ${uncoveredText(lacked)}`]} />
       <JobLines of={jobs} />
       <Folds of={data} owner={name} isOpen={isOpen || !status} />

@@ -64,7 +64,7 @@ export function dataByApp(
     );
     const whole = schedules.find(({ Of, Name }) => Of === "stack" && Name === status?.Name);
     const single = schedules.filter(({ Of, Name }) => Of === "volume" && names.has(Name));
-    const lacksSchedule = app.services.length > 0 && !whole &&
+    const lacksSchedule = app.services.length > 0 && !whole && !status?.IsClone &&
       used.some(({ Name, LeftOut }) => !LeftOut && !single.some((one) => one.Name === Name));
     return [{
       ...own,

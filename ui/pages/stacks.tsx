@@ -13,6 +13,7 @@ import { Addresses, AppActions, appFacts, useApps } from "../parts/app_facts.tsx
 import { Problems } from "../parts/attention.tsx";
 import { DiskUse, USAGE_HEAD, usageCells, useUsage } from "../parts/usage.tsx";
 import { StackData } from "../backups/stack_data.tsx";
+import { CloneApp, RemoveClone } from "./clone.tsx";
 import { DismissFailover, FailOver } from "./failover.tsx";
 import { RecentHistory } from "./history.tsx";
 import { NewVersions } from "./new_versions.tsx";
@@ -58,12 +59,14 @@ export function Stacks({ asked, name }: { asked: string; name: string }) {
           >
             {byUrgency(apps).map((stack) => {
               const file = currentFile(stack);
+              const original = stack.status?.app.Clone?.Of;
               return (
                 <tr key={stack.path}>
                   <td>
                     <a href={`#/${stack.path}`}>
                       <Name of={stack.name} />
                     </a>
+                    {original && <div class="soft">clone of {original}</div>}
                   </td>
                   <td>
                     <Badge {...stack.state} />
@@ -110,6 +113,7 @@ export function Stack(
   if (asked === "edit" && mayDeploy(name)) {
     return <StackEditor key={version} stack={name} version={version} />;
   }
+  const original = stack.status?.app.Clone?.Of;
   const files = stack.kept?.Versions ?? [];
   const shown = files.find((file) => String(file.Version) === version) ?? files[0];
   const record = shown && <Deployment key={shown.Version} stack={name} file={shown} />;
@@ -125,6 +129,9 @@ export function Stack(
               <a class="button primary" href={`#/stack/${name}/edit`}>
                 {stack.services.length > 0 ? "Edit…" : "Deploy…"}
               </a>
+              {stack.status && !original && (
+                <a class="button" href={`#/stack/${name}/clone`}>Clone…</a>
+              )}
               <button type="button" onClick={() => showPage(`#/stack/${name}/remove`)}>
                 Remove…
               </button>
@@ -145,7 +152,7 @@ export function Stack(
           }}
         />
       </section>
-      {stack.status && <Standby status={stack.status} asked={asked} />}
+      {stack.status && !original && <Standby status={stack.status} asked={asked} />}
       <StackServices stack={stack} usage={usage} />
       <RecentHistory app={name} />
       {stack.kept && update && (
@@ -184,7 +191,14 @@ export function Stack(
         <StackChange key={asked} stack={stack} action={asked} />
       )}
       {asked === "failover" && isOperator() && <FailOver app={name} />}
-      {asked === "remove" && mayDeploy(name) && <Remove stack={stack} />}
+      {asked === "clone" && mayDeploy(name) && (
+        <CloneApp
+          source={name}
+          onClose={() => location.hash.endsWith("/clone") && showPage(`#/stack/${name}`)}
+        />
+      )}
+      {asked === "remove" && mayDeploy(name) &&
+        (original ? <RemoveClone name={name} original={original} /> : <Remove stack={stack} />)}
     </>
   );
 }

@@ -1,10 +1,12 @@
 /** Checks a change of one domain, and makes the service's new labels. It stores nothing. */
 import { bad, FleetError } from "@/src/base/errors.ts";
+import { STACK_LABEL } from "@/src/core/data/location/task_data.ts";
 import { parseDomain } from "@/src/model/domains/domain.ts";
 import { DOMAIN_LABEL, freeDomains, LOGINS_LABEL } from "@/src/model/domains/service_domains.ts";
 import { ownLabel, withOwnLabel } from "@/src/model/labels/own_labels.ts";
 import { EVERYBODY, PRIVATE } from "@/src/model/networks/address_lists.ts";
 import type { Service } from "@/src/model/services/service.ts";
+import { checkIsNoClone, cloneOf } from "@/src/model/stacks/clone.ts";
 import { REPO_LABEL } from "@/src/model/stacks/repo_names.ts";
 import type { View } from "@/src/model/view.ts";
 import {
@@ -20,8 +22,9 @@ const MIN_PASSWORD_CHARS = 8;
 const MAX_PASSWORD_CHARS = 64;
 
 /** Whether the dashboard can change this domain of the service. */
-export const canChange = ({ Spec: { Labels } }: Service, name: string): boolean =>
-  !Labels?.[REPO_LABEL] && entryOf(ownLabel(Labels, DOMAIN_LABEL) ?? "", name) !== undefined;
+export const canChange = (view: View, { Spec: { Labels } }: Service, name: string): boolean =>
+  !Labels?.[REPO_LABEL] && !cloneOf(view, Labels?.[STACK_LABEL]) &&
+  entryOf(ownLabel(Labels, DOMAIN_LABEL) ?? "", name) !== undefined;
 
 /** @throws FleetError invalid */
 export function checkNewLogin({ Name, Password }: NonNullable<DomainRequest["Login"]>): void {
@@ -46,6 +49,7 @@ export function planDomainChange(
 ): DomainChange {
   const { Name: serviceName, Labels } = service.Spec;
   const { Former, Name } = request;
+  checkIsNoClone(view, Labels?.[STACK_LABEL] ?? "", "has only its own address");
   const label = ownLabel(Labels, DOMAIN_LABEL);
   if (label === undefined && service.Domains?.length) {
     const text = `${serviceName} has its domains from labels for Traefik: change their rule`;

@@ -140,7 +140,9 @@ export const domainRoutes: readonly Route[] = [
 function ownDomains(view: View, person: Person | undefined): ListedDomain[] {
   const all = listDomains(view, Date.now()).map((domain): ListedDomain => {
     const service = view.get("service", domain.ServiceID);
-    return service && canChange(service, domain.Name) ? { ...domain, CanChange: true } : domain;
+    return service && canChange(view, service, domain.Name)
+      ? { ...domain, CanChange: true }
+      : domain;
   });
   if (!person?.hideOthers) return all;
   const seen = seenBy(view, person);

@@ -228,6 +228,8 @@ export interface StackDataStatus {
   /** What the next backup will lack. */
   readonly Uncovered?: readonly Uncovered[];
   readonly HasRepository: boolean;
+  /** A clone has no backups. */
+  readonly IsClone?: true;
   /** The plan that applies. `IsCommon` says that its schedule is the one of all stacks. */
   readonly Plan?: BackupPlan;
   readonly IsCommon: boolean;

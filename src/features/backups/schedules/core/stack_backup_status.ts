@@ -3,6 +3,7 @@
  */
 import { stackNames } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
+import { cloneOf } from "@/src/model/stacks/clone.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import { type Applied, type ChangeEvent, clusterOf, type View } from "@/src/model/view.ts";
 import { failureOf } from "../../records/model/missing_parts.ts";
@@ -63,6 +64,7 @@ export function stackStatus(view: View, stack: string, nowMs: number): StackData
     ...(files.length > 0 && { ProjectFiles: files }),
     Uncovered: uncovered,
     HasRepository: clusterOf(view)?.BackupRepository !== undefined,
+    ...(cloneOf(view, stack) && { IsClone: true }),
     ...(Plan && { Plan }),
     // Whether the stack follows the schedule for all stacks.
     IsCommon: Plan?.Schedule !== undefined && ownPlan?.Schedule === undefined,
