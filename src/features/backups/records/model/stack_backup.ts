@@ -139,7 +139,7 @@ export const lastBackupLacks = (view: View, stack: string, name: string): boolea
   !wasSavedBeforeMove(view, stack, name);
 
 /** Whether that backup has the folder at a path from which it has moved since. */
-export function wasSavedBeforeMove(view: View, stack: string, folder: string): boolean {
+function wasSavedBeforeMove(view: View, stack: string, folder: string): boolean {
   const { Names = [] } = view.get("backup", stack)?.GoodBackup ?? {};
   return earlierPaths(view, stack, folder).some((path) => Names.includes(path));
 }
