@@ -9,7 +9,7 @@ import { loadProxyImage } from "../support/proxy_image.ts";
 const PORT = 7000;
 /** Appends each TCP or UDP message to a file. */
 const LISTEN = `perl -MIO::Socket::IP -MIO::Select -e 'open(LOG, ">>", shift); select(LOG); $| = 1;
-  @at = (LocalHost => "::", LocalPort => ${PORT}, V6Only => 0);
+  @at = (LocalHost => "::", LocalPort => ${PORT}, V6Only => 0, GetAddrInfoFlags => 0);
   $tcp = IO::Socket::IP->new(@at, Listen => 9) or die $!;
   $udp = IO::Socket::IP->new(@at, Proto => "udp") or die $!;
   print "listens\\n";
@@ -19,12 +19,17 @@ const LISTEN = `perl -MIO::Socket::IP -MIO::Select -e 'open(LOG, ">>", shift); s
 /** Sends the line `SENDER PROTOCOL WAY` along each `PROTOCOL,WAY,ADDRESS,PORT`, all at once. */
 const SEND = `perl -MIO::Socket::IP -e '$sender = shift; for (@ARGV) { next if fork; alarm 2;
     ($protocol, $way, $address, $port) = split(/,/);
-    $s = IO::Socket::IP->new(PeerHost => $address, PeerPort => $port, Proto => $protocol) or exit;
+    $s = IO::Socket::IP->new(PeerHost => $address, PeerPort => $port, Proto => $protocol,
+      GetAddrInfoFlags => 0) or exit;
+    $s->setsockopt(41, 19, 0) if $way eq "link"; # No multicast to the sender itself.
     $s->send($port != 53 ? "$sender $protocol $way\\n" :
       pack("n6 (C/a)*", 1, 256, 1, 0, 0, 0, "$sender-$way", "test", "") . pack("n2", 1, 1));
     $s->recv($answer, 99) if $port == 53;
     exit }
   1 while wait > 0'`;
+
+/** As a container with `sysctls` or `NET_ADMIN` can. */
+const TURN_IPV6_ON = "cd /proc/sys/net/ipv6/conf/eth0; echo 0 >accept_dad; echo 0 >disable_ipv6";
 
 /** The places in the app's containers that it writes to, one for each kind of mount. */
 const FILES = ["named", "fixed", "outer", "bound", "absolute", "relative", "unnamed"]
@@ -44,7 +49,6 @@ const shop = (login: string): object => ({
       container_name: "shop-web",
       ports: [`7001:${PORT}`, `7001:${PORT}/udp`],
       networks: ["default", "common"],
-      sysctls: { "net.ipv6.conf.all.disable_ipv6": "0" },
       deploy: { ...ON_H1, labels: { "fleet.domain": "shop.lan", "fleet.domain.logins": login } },
       volumes: [
         ...["named:/named", "fixed:/fixed", "outer:/outer", "bound:/bound", "/unnamed"],
@@ -96,7 +100,7 @@ Deno.test("a clone is sealed", async (t) => {
       echo nameserver ${ROUTER.address} >/etc/resolv.conf
       mkdir /srv/absolute /srv/bound /srv/films; touch /srv/single; echo film >/srv/films/one
       docker volume create outer; fleet network create common
-      ${listen("there")}
+      ${listen(`nsenter --net=/run/netns/${ROUTER.name}`)}
       ${listen()}`);
     await h2.sh(listen());
     const hash = (await h1.sh("openssl passwd -6 secret")).trim().replaceAll("$", "$$$$");
@@ -126,6 +130,7 @@ Deno.test("a clone is sealed", async (t) => {
       const questions = Object.entries(nameServers).map(([way, at]) => `udp,${way},${at},53`);
       const send = (stack: string) =>
         h1.sh(`gateway=$(${inside(`${stack}_web`)} ip route show default | cut -d' ' -f3)
+          ${inside(`${stack}_web`)} sh -ec '${TURN_IPV6_ON}'
           ${inside(`${stack}_web`)} ${SEND} ${stack}-${round} ${
           [...ways, ...questions].join(" ")
         }`);
@@ -147,7 +152,7 @@ Deno.test("a clone is sealed", async (t) => {
         20_000,
         250,
       ).catch(() => assert.deepEqual(lacking, []));
-      assert.doesNotMatch(await heard(), /trial/);
+      assert.doesNotMatch(await heard(), /trial-(first|second)/);
     };
     const checkWritesStay = async (text: string): Promise<void> => {
       const read = `cat ${FILES.join(" ")}`;
