@@ -7,7 +7,7 @@ import { lastResult } from "@/src/features/updates/safe_update/core/update_statu
 import { resultText } from "@/src/features/updates/job/model/update_texts.ts";
 import { timeText } from "@/src/model/meta.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
-import { shopFile, withShop } from "./update_world.ts";
+import { digest, shopFile, withShop } from "./update_world.ts";
 
 type World = Awaited<ReturnType<typeof withShop>>;
 
@@ -282,4 +282,15 @@ Deno.test("another program, or one without a health check, is closed for its who
     assert.equal(await world.ended(), "updated");
     assert(world.state()!.Last!.ClosedMs! >= 15_000);
   }
+});
+
+Deno.test("an image that was pushed under the same name is closed for its whole trial", async () => {
+  const file = shopFile("mine:1", { healthcheck });
+  using world = await withShop(file);
+  const image = { ID: "mine", Name: "mine", Digest: digest(2), Tags: ["1"], Nodes: ["node1"] };
+  const content = { MediaType: "", Size: 1, Manifests: [], Blobs: [] };
+  world.write((tx) => tx.create("image", { ...image, ...content }));
+  await world.deploy(file, { Safe: true });
+  assert.equal(await world.ended(), "updated");
+  assert(world.state()!.Last!.ClosedMs! >= 15_000, said(world));
 });

@@ -4,6 +4,7 @@
  */
 import type { ControlContext } from "@/src/core/control/context.ts";
 import { sameValue } from "@/src/core/dispatcher/assignments.ts";
+import { isOwnLabel } from "@/src/model/labels/own_labels.ts";
 import { timeText } from "@/src/model/meta.ts";
 import type { Service } from "@/src/model/services/service.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
@@ -34,9 +35,11 @@ function runsSameProgram({ Spec, Originals }: Service, before: Checkpoint): bool
     sameValue(before.Originals?.[Spec.Name!], Originals);
 }
 
+/** Fleet's own labels belong to the program: one of them is all that names a pushed image's digest. */
 function programOf({ TaskTemplate }: ServiceSpec): object {
-  const { Env: _env, Labels: _labels, ...program } = TaskTemplate?.ContainerSpec ?? {};
-  return program;
+  const { Env: _env, Labels = {}, ...program } = TaskTemplate?.ContainerSpec ?? {};
+  const ownLabels = Object.entries(Labels).filter(([name]) => isOwnLabel(name));
+  return { ...program, Labels: Object.fromEntries(ownLabels) };
 }
 
 /** Opens the entrances. From now on, only a person can go back to the checkpoint. */
