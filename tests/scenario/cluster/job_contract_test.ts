@@ -118,9 +118,7 @@ for (const [name, contract] of Object.entries(JOB_CASES)) {
         await world.lead();
         await pass(job, BOOT_SECONDS);
         world.leaderCalls.before = () => undefined;
-        const state = await finalState(job, point);
-        if (contract.afterPowerCut) assert.match(state, contract.afterPowerCut, point);
-        else assert.equal(state, contract.done, point);
+        assert.equal(await finalState(job, point), contract.done, point);
       }
     });
 

@@ -29,8 +29,6 @@ export interface JobContract {
   setUp(): Promise<JobCase>;
   /** The state after the job. */
   readonly done: string;
-  /** The states after a power cut, if the job need not be done then. */
-  readonly afterPowerCut?: RegExp;
   /** The state after a cancellation. A job without it is in no list, and cannot be cancelled. */
   readonly cancelled?: RegExp;
   /** The refusal of the second job. Without it, both jobs must end. */
@@ -82,7 +80,7 @@ function onApp(actions: Actions<AppWorld>): JobContract["setUp"] {
       cutPower() {
         const running = [...world.store.all("task")]
           .filter(({ Status }) => Status.State === "running").map(({ ID }) => ID);
-        world.crashes = ({ ID }) => running.includes(ID);
+        world.powerless = new Set(running);
       },
       start: () => actions.start(world),
       startSecond: () => actions.startSecond?.(world) ?? world.deploy(),
@@ -218,9 +216,6 @@ export const JOB_CASES: Readonly<Record<string, JobContract>> = {
   "a safe update": {
     setUp: onApp({ start: (world) => update(world, 2), state: updateText }),
     done: "updated: version 2 on data of 2 with all rows",
-    // Containers that end during the trial count against the new version.
-    afterPowerCut:
-      /^(updated: version 2 on data of 2|undone: version 1 on data of 1) with all rows$/,
     cancelled: NOT_UPDATED,
     busy: BEING_UPDATED,
   },

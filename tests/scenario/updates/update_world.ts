@@ -13,7 +13,7 @@ import type { SeenDigest } from "@/src/features/updates/newer_images/model/tag.t
 import { timeText } from "@/src/model/meta.ts";
 import type { Person } from "@/src/model/access/person.ts";
 import { isClosed } from "@/src/model/services/service.ts";
-import type { Task } from "@/src/model/tasks/task.ts";
+import { INTERRUPTED, type Task } from "@/src/model/tasks/task.ts";
 import { isTerminal } from "@/src/model/tasks/task_state.ts";
 import { FakeDisk } from "../../support/fake_disk.ts";
 import { ManualClock } from "../../support/manual_clock.ts";
@@ -114,7 +114,8 @@ async function updateWorld() {
       else if (!isTerminal(task.Status.State)) report("shutdown");
     } else if (task.Status.State === "running") {
       const crashes = (isApp && versionOf(task) >= 8) || world.crashes(task);
-      if (crashes) report("failed", { Err: "task: non-zero exit (1)" });
+      if (world.powerless.has(task.ID)) report("failed", { Message: INTERRUPTED });
+      else if (crashes) report("failed", { Err: "task: non-zero exit (1)" });
     } else if (task.DesiredState === "ready") {
       if (task.Status.State !== "ready") report("ready");
     } else if (task.DesiredState === "running" && !isTerminal(task.Status.State)) {
@@ -183,6 +184,8 @@ async function updateWorld() {
     closedPorts: new Set<number>(),
     /** Whether a running task ends, whatever its version. */
     crashes: (_task: Task): boolean => false,
+    /** The ids of the tasks that a power cut has ended. */
+    powerless: new Set<string>(),
     /** The call that the node never answers. */
     hangsAt: "",
     checkpoints: new Map<string, { schema: number; rows: number }>(),
