@@ -5,6 +5,7 @@ import { copyOutlook } from "@/src/features/stacks/status/core/copy_outlook.ts";
 import { dataNote } from "@/src/core/data/waits/data_flaws.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { stoppedSpec } from "@/src/model/services/stopped.ts";
+import { RULES_LABEL } from "@/src/model/stacks/compose_labels.ts";
 import { DEFAULT_STANDBY } from "@/src/model/stacks/standby.ts";
 import { contains } from "../../sim/control/data/history.ts";
 import type { Machine } from "../../sim/control/data/machine.ts";
@@ -118,6 +119,20 @@ test("after a cancelled shutdown, a node that is cut off leaves its task to the 
     assert.deepEqual(c.home.executor.running(), []);
   }
   c.assertLosslessFailover();
+});
+
+test("after a cancelled poweroff, a Compose project has the same container again", async (c) => {
+  const Labels = { [RULES_LABEL]: "compose" };
+  await c.world.passWhile(update(c.world, c.service, { ...c.service.Spec, Labels }));
+  await c.pass(MINUTE);
+  const containers = c.home.executor.running();
+  assert.equal(containers.length, 1);
+  await c.shutDown();
+  c.home.hasPower = true;
+  c.home.troubles.delete("agent");
+  c.home.node!.start();
+  await c.pass(MINUTE);
+  assert.deepEqual(c.home.executor.running(), containers);
 });
 
 test("after a power cut, the copy runs within 36 s", async (c) => {
