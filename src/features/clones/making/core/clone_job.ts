@@ -91,7 +91,7 @@ export function refuseUnfinishedClone(
 ): Settled {
   const name = stackOf({ Spec });
   const job = jobOfStack(tx, name);
-  if (job?.Kind === "clone") {
+  if (job?.Kind === "clone" && job.Phase !== "start") {
     throw new FleetError("conflict", `the clone ${name} is being made: deploy it afterwards`);
   }
   if (isBeingRemoved(tx, name)) {
