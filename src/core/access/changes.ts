@@ -16,7 +16,7 @@ import {
 } from "./service_change.ts";
 import { isUpkeep } from "./upkeep.ts";
 import { checkNotRepos, stackOf } from "./uses.ts";
-import { coversStack, type Person } from "../../model/access/person.ts";
+import { coversStack, type Person, PROOF_PREFIX } from "../../model/access/person.ts";
 import { accessFeatures } from "./feature.ts";
 import { inRange, parseRange } from "../../base/address_range.ts";
 import { OWN_SUBNETS_6 } from "../allocator/ipv6_subnets.ts";
@@ -127,6 +127,7 @@ export function refusal({ name, role }: Person, what: string): FleetError {
 /** Checks that the person's rights cover this stack. @throws FleetError forbidden */
 export function checkStack(person: Person, stack: string, what = `the stack ${stack}`): void {
   if (person.role === "administrator" || coversStack(person, stack)) return;
+  if (stack.startsWith(PROOF_PREFIX)) throw refusal(person, "change the clone of a proof");
   throw new FleetError(
     "forbidden",
     `${person.name} may only change the stacks ${person.stacks?.join(", ")}, and not ${what}`,

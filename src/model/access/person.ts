@@ -20,8 +20,12 @@ export interface Person {
   readonly byToken?: true;
 }
 
+/** The clone of a proof can have any app's data, so a name with this start is no deployer's. */
+export const PROOF_PREFIX = "fleet-proof-";
+
 /** Whether `stack` is one of the person's stacks. Pass "" for an object outside any stack. */
 export function coversStack({ stacks }: Pick<Person, "stacks">, stack: string): boolean {
+  if (stack.startsWith(PROOF_PREFIX)) return false;
   if (stacks === undefined) return true;
   return stack !== "" && stacks.some((pattern) => globMatcher(pattern)(stack));
 }

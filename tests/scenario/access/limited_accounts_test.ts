@@ -105,6 +105,7 @@ Deno.test("an account without the limit finds the marker on the same routes", as
     ...["/_ping", "/nodes", "/nodes/:id", "/fleet/info"],
     ...["backup-files", "backup-download", "changes"].map((end) => `/fleet/stacks/:stack/${end}`),
     "/fleet/stacks/:stack/clone",
+    "/fleet/stacks/:stack/proof",
     "/fleet/closed-ports",
     "/fleet/floating",
   ]);

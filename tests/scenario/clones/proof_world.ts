@@ -46,7 +46,7 @@ export async function proofWorld() {
     /** Each second, the tasks of the clones take a step. */
     async pass(seconds: number, isOver: () => unknown = () => false): Promise<void> {
       for (let second = 0; second < seconds && !isOver(); second++) {
-        const services = [...store.all("service")].filter(({ Spec }) => /^proof-/.test(Spec.Name!));
+        const services = [...store.all("service")].filter(({ Spec }) => /proof-/.test(Spec.Name!));
         const ofTasks = [...store.all("task")].map(({ ServiceID }) => ServiceID!);
         for (const id of new Set([...ofTasks, ...services.map(({ ID }) => ID)])) {
           const situation = { view: store, nowMs: clock.now(), newId: () => `task${++ids}` };

@@ -226,6 +226,21 @@ Deno.test("a clone whose job a restored cluster has dropped is removed", async (
   assert.deepEqual(world.remains(), []);
 });
 
+Deno.test("a deployer proves and cancels for their own app, and has no rights to the clone", async () => {
+  using world = await proofWorld();
+  const deployer = (...stacks: string[]) =>
+    ({ id: "1", name: "dan", role: "deployer", stacks }) as const;
+  await assert.rejects(world.ask(`${SHOP}/proof`, {}, deployer("blog")), /may only change/);
+  await world.ask(`${SHOP}/proof`, {}, deployer("shop"));
+  await untilCloneRuns(world);
+  const clone = `/fleet/stacks/${world.proof()!.Stack}`;
+  for (const pattern of ["f*", "*"]) {
+    await assert.rejects(world.ask(`${clone}/down`, {}, deployer(pattern)), /clone of a proof/);
+  }
+  await world.ask(`${SHOP}/jobs/cancel`, {}, deployer("shop"));
+  assert.equal((await world.ended()).Reason, "it was cancelled");
+});
+
 Deno.test("the app's own backup and deployment do not wait for a proof", async () => {
   using world = await proofWorld();
   await world.ask(`${SHOP}/proof`, {});

@@ -12,6 +12,7 @@ import type { ProofResult } from "@/src/features/backups/records/model/proof.ts"
 import { backupsOfStack } from "@/src/features/backups/records/model/stack_backup.ts";
 import { markClone } from "@/src/features/stacks/records/core/clone_records.ts";
 import { stackNames } from "@/src/features/stacks/versions/model/stack_lookups.ts";
+import { PROOF_PREFIX } from "@/src/model/access/person.ts";
 import { timeText } from "@/src/model/meta.ts";
 import { type Clone, isProofClone } from "@/src/model/stacks/clone.ts";
 import type { View } from "@/src/model/view.ts";
@@ -63,7 +64,7 @@ export function startProof(
   const fields = newJob(context, "proof", asker);
   const job: ProofJob = {
     ...fields,
-    Stack: `proof-${fields.ID.slice(-8)}`,
+    Stack: PROOF_PREFIX + fields.ID.slice(-8),
     Proves: name,
     Backup: backup,
     BackupAt: backupAt,
