@@ -188,6 +188,7 @@ async function cloneApp(page: Page, h1: HomeHost): Promise<void> {
   assert.match(await clone("shop-then"), /^saved/);
   await open(page, "#/stacks");
   await look(page, "apps", "td:has-text('clone of shop')");
+  await page.waitForSelector("tr:has-text('shop-then') td:nth-child(7):has-text('MiB')");
   await open(page, "#/volumes");
   await page.waitForSelector("[data-app=shop-now]:has-text('A clone has no backups')");
   await page.waitForSelector("text=Every app with data has a schedule");

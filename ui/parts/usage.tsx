@@ -9,7 +9,7 @@ import {
 import { useState } from "preact/hooks";
 import { getJson } from "../api.ts";
 import { ago, bytes, cpus } from "../format.ts";
-import { useLoaded } from "../hooks.ts";
+import { useLoaded, useStore } from "../hooks.ts";
 import { Facts, Warnings, WhenLoaded } from "./basics.tsx";
 
 const STATS_EVERY_MS = 10_000;
@@ -25,24 +25,44 @@ export function useStats() {
   return useLoaded("", load, STATS_EVERY_MS);
 }
 
-/** The sizes outlast a change of page, so that a walk through the pages measures only once. */
-let sizes: { readonly atMs: number; readonly answer: DiskUseAnswer } | undefined;
-let measuring: Promise<DiskUseAnswer> | undefined;
+interface Measurement {
+  /** The ids of the services at that time. A newer service would seem to take no room. */
+  readonly services: string;
+  readonly atMs: number;
+  readonly answer: Promise<DiskUseAnswer>;
+}
 
-async function loadSizes(): Promise<DiskUseAnswer> {
-  if (sizes && Date.now() - sizes.atMs < SIZES_EVERY_MS / 6) return sizes.answer;
-  // The lists and the card of one page share one request.
-  measuring ??= getJson<DiskUseAnswer>("/api/fleet/disk-use", AbortSignal.timeout(MEASURE_MS))
-    .finally(() => measuring = undefined);
-  const answer = await measuring;
-  sizes = { atMs: Date.now(), answer };
-  return answer;
+/** It outlasts a change of page, so that a walk through the pages measures only once. */
+let last: Measurement | undefined;
+
+async function loadSizes(services: string) {
+  if (last?.services !== services || Date.now() - last.atMs > SIZES_EVERY_MS / 6) {
+    const answer = getJson<DiskUseAnswer>("/api/fleet/disk-use", AbortSignal.timeout(MEASURE_MS));
+    last = { services, atMs: Date.now(), answer };
+    answer.catch(() => last = undefined);
+  }
+  const { atMs, answer } = last;
+  return { ...await answer, atMs };
+}
+
+/** A new `round` loads the sizes again. */
+function useSizes(round = 0) {
+  const services = useStore().list("service").map(({ id }) => id).join();
+  const key = `${round} ${services}`;
+  const loaded = useLoaded(
+    key,
+    async () => ({ ...await loadSizes(services), key }),
+    SIZES_EVERY_MS,
+  );
+  return loaded.kind === "there" && loaded.value.key !== key
+    ? { kind: "loading" } as const
+    : loaded;
 }
 
 /** Returns a function that says what some services use together. */
 export function useUsage(): (services: readonly { id: string; name: string }[]) => Usage {
   const stats = useStats();
-  const data = useLoaded("", loadSizes, SIZES_EVERY_MS);
+  const data = useSizes();
   const byId = new Map(stats.kind === "there" ? stats.value.Services.map((s) => [s.ID, s]) : []);
   const unknown = ({ kind }: { kind: string }) => kind === "failed" ? "?" : "…";
   return (services) => {
@@ -74,9 +94,9 @@ export const usageCells = (usage: Usage) =>
 /** What fills the disks, for the services or the machine that `pick` chooses. */
 export function DiskUse({ pick }: { pick: (answer: DiskUseAnswer) => DiskSizes | undefined }) {
   const [round, setRound] = useState(0);
-  const loaded = useLoaded(round, loadSizes, SIZES_EVERY_MS);
+  const loaded = useSizes(round);
   const measureAgain = () => {
-    sizes = undefined;
+    last = undefined;
     setRound(round + 1);
   };
   const rowsOf = (picked: DiskSizes | undefined) =>
@@ -96,10 +116,10 @@ export function DiskUse({ pick }: { pick: (answer: DiskUseAnswer) => DiskSizes |
           </>
         )}
       </WhenLoaded>
-      {sizes && (
+      {loaded.kind === "there" && (
         <p>
           <button type="button" onClick={measureAgain}>Measure again</button>{" "}
-          <span class="soft">Measured {ago(sizes.atMs)} ago</span>
+          <span class="soft">Measured {ago(loaded.value.atMs)} ago</span>
         </p>
       )}
     </section>
