@@ -5,6 +5,7 @@ import { builtImage, localImage, runsBuiltImage } from "@/src/core/stack/naming.
 import { heldName } from "@/src/features/images/model/engine_copy.ts";
 import type { ListedImage } from "@/src/features/images/model/image.ts";
 import { engineImage } from "@/src/features/stacks/build/client/existing_image.ts";
+import { isClone } from "@/src/features/stacks/records/is_clone.client.ts";
 import { copyOf } from "@/src/model/images/cluster_image.ts";
 import { stackService } from "@/src/model/stacks/compose_labels.ts";
 import { isImageReference } from "@/src/model/images/image_reference.ts";
@@ -27,6 +28,12 @@ export async function prepareImageRemoval(
   { keys, which }: { readonly keys: readonly string[]; readonly which: "local" | "all" },
 ): Promise<() => Promise<void>> {
   if (!file) throw new FleetError("invalid", "--rmi needs the project's files: name them with -f");
+  if (which === "all" && await isClone(context.client, stack)) {
+    throw new FleetError(
+      "conflict",
+      `${stack} is a clone, which shares images with its original: use --rmi local`,
+    );
+  }
   await context.client.get("/images/json", { query: { filters: '{"dangling":["true"]}' } });
   const chosen = Object.entries(file.services).filter(([key]) =>
     keys.length === 0 || keys.includes(key)

@@ -33,6 +33,7 @@ import {
 import { managersStack } from "./stack_details.ts";
 import { volumesOfFile } from "../project/file_volumes.ts";
 import { AGAIN, poll } from "../poll.ts";
+import { isClone } from "@/src/features/stacks/records/is_clone.client.ts";
 import type { CloneStatus } from "@/src/features/clones/records/model/clone_api.ts";
 
 const POLL_MS = 300;
@@ -67,7 +68,8 @@ export const verb = defineVerb({
     const timeoutMs = (flags.timeout ?? DEFAULT_TIMEOUT_NS) / 1e6;
     const removed: string[] = [];
     for (const stack of stacks) {
-      if (flags.volumes && await isClone(context, stack)) {
+      // The ordinary removal reports a stack that cannot be read.
+      if (flags.volumes && await isClone(client, stack).catch(() => false)) {
         if (await removeClone(context, stack, timeoutMs)) removed.push(stack);
         continue;
       }
@@ -146,12 +148,6 @@ async function deleteVolumes(
 }
 
 const clonePath = (stack: string): string => `/fleet/stacks/${segment(stack)}/clone`;
-
-/** The ordinary removal reports a stack that cannot be read. */
-async function isClone({ client }: VerbContext, stack: string): Promise<boolean> {
-  const status = await client.get<CloneStatus>(clonePath(stack)).catch(() => undefined);
-  return status !== undefined && status.State !== "gone";
-}
 
 /** Returns false if a node has not deleted the clone's data yet. The cluster keeps trying. */
 async function removeClone(

@@ -233,7 +233,7 @@ export const stackRoutes: readonly Route[] = [
     body: [PullRequest, "image"],
     async serve(c, parts) {
       const { pullImage } = await import("./images/handlers/pull.ts");
-      return c.json(await pullImage(parts, parts.body, c.req.raw.signal));
+      return c.json(await pullImage(parts, stackIn(c), parts.body, c.req.raw.signal));
     },
   }),
   route("POST /fleet/stacks/:stack/cancel", "Cancel the deployment that is under way", {

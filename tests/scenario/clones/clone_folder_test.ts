@@ -6,6 +6,7 @@ import { silentLogger } from "@/src/base/log.ts";
 import { VolumeBackups } from "@/src/features/backups/leader/run_jobs.ts";
 import { deleteLeftovers } from "@/src/features/clones/removal/delete_leftovers.leader.ts";
 import { VolumeWork } from "@/src/features/volumes/jobs/volume_work.leader.ts";
+import { standIn } from "../../support/stand_in_program.ts";
 import { type Files, World } from "../stacks/world.ts";
 
 const TRIAL = { at: "shop/trial" };
@@ -133,4 +134,46 @@ Deno.test("a clone keeps the image that its original has built", async () => {
     specsOf("trial")[0]!.TaskTemplate!.ContainerSpec!.Image!,
     /\/shop\/web:latest@sha256:a/,
   );
+});
+
+Deno.test("in a clone's folder, no other compose file means the original", async () => {
+  await using shop = await shopWorld();
+  const { world } = shop;
+  await world.fleet("stack clone shop trial");
+  world.write({ "deploy/compose.yaml": "name: shop\nservices: {db: {image: app:1}}" }, TRIAL.at);
+  const variables = { COMPOSE_FILE: `${world.root}/shop/compose.yaml` };
+  for (
+    const [line, place] of [
+      ["down", { ...TRIAL, variables }],
+      ["compose down", { at: `${TRIAL.at}/conf`, variables }],
+      ["up -d -f deploy/compose.yaml", TRIAL],
+      ["down -f trial/deploy/compose.yaml", {}],
+      ["down", { at: `${TRIAL.at}/deploy` }],
+    ] as const
+  ) assert.match(await world.refused(line, place), /the clone trial/, line);
+  await world.fleet("compose ps", { at: `${TRIAL.at}/conf` });
+});
+
+Deno.test("a clone moves and removes none of the tags from which its original deploys", async () => {
+  await using shop = await shopWorld();
+  const { world } = shop;
+  await world.fleet("stack clone shop trial");
+  assert.match(await world.refused("compose pull db", TRIAL), /fleet up --pull always/);
+  assert.match(await world.refused("compose down --rmi all", TRIAL), /--rmi local/);
+
+  using _ = standIn("docker", "exit 1");
+  const file = 'services: {web: {image: "app:1", build: {context: ., tags: ["app:new"]}}}';
+  const namesOfBuild = async (at: string): Promise<string[]> => {
+    world.write({ "compose.yaml": file, Dockerfile: "FROM scratch" }, at);
+    const given: string[] = [];
+    const program = (args: readonly string[]): string => {
+      given.push(...args);
+      return "";
+    };
+    const { text } = await world.run("compose build", { at, program });
+    assert.ok(given.includes("build"), text);
+    return given.filter((word) => word.startsWith("app:"));
+  };
+  assert.deepEqual(await namesOfBuild("shop"), ["app:1", "app:new"]);
+  assert.deepEqual(await namesOfBuild(TRIAL.at), []);
 });

@@ -78,5 +78,5 @@ Deno.test("a pull whose error is very long has not succeeded", async () => {
   const body = ReadableStream.from([line.subarray(0, 90_000), line.subarray(90_000)]);
   const ownEngine = () => Promise.resolve(new Response(body));
   const parts = { own: api().backend, ownEngine } as unknown as RouteParts;
-  await assert.rejects(pullImage(parts, { Image: "app:1" }, signal), /cannot be pulled/);
+  await assert.rejects(pullImage(parts, "shop", { Image: "app:1" }, signal), /cannot be pulled/);
 });

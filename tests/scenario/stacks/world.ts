@@ -63,6 +63,8 @@ interface Place {
   /** What the person types on a terminal. Without it, there is none. */
   readonly types?: string;
   readonly edit?: (text: string) => string;
+  /** Gets the arguments of each program that the command runs, and returns its output. */
+  readonly program?: (args: readonly string[]) => string;
 }
 
 /** The command line's environment with real files. */
@@ -354,7 +356,10 @@ export class World implements AsyncDisposable {
     const path = `${this.root}/${user}.sock`;
     if (!this.#servers.has(user)) {
       const serve = (request: Request) => {
-        this.requests.push(`${request.method} ${new URL(request.url).pathname}`);
+        const { pathname } = new URL(request.url);
+        this.requests.push(`${request.method} ${pathname}`);
+        // An agent passes this request on to its engine.
+        if (pathname.endsWith("/version")) return Response.json({ Version: "28.0.0" });
         return this.#app(user)(request);
       };
       this.#servers.set(user, Deno.serve({ path, onListen() {} }, serve));

@@ -1,11 +1,13 @@
 /** Gets an image into the cluster for each service of a project that has `build:`. */
+import { mapValues } from "@/src/base/records.ts";
 import type { ApiService } from "@/src/client/api_types.ts";
 import { filtersText } from "@/src/client/query.ts";
 import { BuildLog } from "@/src/core/stack/build/build_log.ts";
 import { rulesOf } from "@/src/core/stack/rules.ts";
-import type { StackFile } from "@/src/core/stack/stack_file.ts";
+import type { ServiceEntry, StackFile } from "@/src/core/stack/stack_file.ts";
 import type { Lookup } from "@/src/core/stack/variables/interpolate.ts";
 import { stackService } from "@/src/model/stacks/compose_labels.ts";
+import { isClone } from "../../records/is_clone.client.ts";
 import { stackFilter } from "../../records/stack_filter.client.ts";
 import type { BuiltImages } from "../../request/request.model.ts";
 import type { BuildContext, BuildFlags } from "./build_context.ts";
@@ -14,6 +16,7 @@ import { type RunBuild, runDocker } from "./docker_build.ts";
 import type { StoredImage } from "./stored_image.ts";
 import { buildInOrder } from "./build_in_order.ts";
 import { imageNames, type Run } from "./build_run.ts";
+import { sharesName } from "./own_build.ts";
 import { reuseImages } from "./reuse_images.ts";
 
 interface BuildOptions {
@@ -49,6 +52,10 @@ export async function buildImages(
   if (keys.length === 0) return {};
   const query = { filters: filtersText([], stackFilter(stack)) };
   const deployed = await context.client.get<ApiService[]>("/services", { query });
+  // The original's next deployment would take a build that has its name in the engine.
+  const hasFixedNames = Object.values(entries)
+    .some((entry) => entry.build && (sharesName(entry) || entry.build.tags?.length));
+  const sparesNames = hasFixedNames && await isClone(context.client, stack);
   const builder = await chooseBuilder(context, flags.buildOn);
   try {
     const run: Run = {
@@ -56,13 +63,13 @@ export async function buildImages(
       builder,
       stack,
       file,
-      entries,
+      entries: sparesNames ? mapValues(entries, withoutTags) : entries,
       deployed,
       lookup,
       flags,
       runBuild: options.runBuild ?? ((job, variables) => runDocker(context, job, variables)),
       log: options.log ?? new BuildLog(),
-      givesNames: options.givesNames ?? rulesOf(file) === "compose",
+      givesNames: !sparesNames && (options.givesNames ?? rulesOf(file) === "compose"),
       say: flags.quiet ? () => {} : context.print,
     };
     const reused = await reuseImages(run, keys);
@@ -72,6 +79,9 @@ export async function buildImages(
     builder.close();
   }
 }
+
+const withoutTags = (entry: ServiceEntry): ServiceEntry =>
+  entry.build ? { ...entry, build: { ...entry.build, tags: [] } } : entry;
 
 function byImageAndService(run: Run, images: readonly [string, StoredImage][]): BuiltImages {
   const byName = new Map<string, StoredImage>();

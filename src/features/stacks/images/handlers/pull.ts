@@ -9,19 +9,31 @@ import { readLines } from "@/src/base/lines.ts";
 import { maybeJson } from "@/src/base/parse_json.ts";
 import { isImageReference } from "@/src/model/images/image_reference.ts";
 import { taggedImage } from "@/src/model/images/tagged_image.ts";
+import { cloneOf } from "@/src/model/stacks/clone.ts";
 import type { PullAnswer, PullRequest } from "../model/pull_request.ts";
 
 const PULL_TIMEOUT_MS = 30 * 60_000;
 const MAX_LINE_CHARS = 64 * 1024;
 
-/** Pulls with the person's login or the cluster's. @throws FleetError invalid, unavailable */
+/**
+ * Pulls with the person's login or the cluster's.
+ * @throws FleetError invalid, unavailable; conflict for a clone
+ */
 export async function pullImage(
   { own, ownEngine }: RouteParts,
+  stack: string,
   { Image, Platform: platform = "", IfMissing, Login }: PullRequest,
   requestSignal: AbortSignal,
 ): Promise<PullAnswer> {
   if (!isImageReference(Image)) {
     throw new FleetError("invalid", `"${Image}" is no name of an image`);
+  }
+  const { value: clone } = await own.read((view) => cloneOf(view, stack), requestSignal);
+  if (clone) {
+    throw new FleetError(
+      "conflict",
+      `the next deployment of ${clone.Of} would get a pulled ${Image} too: update only the clone with "fleet up --pull always"`,
+    );
   }
   const signal = AbortSignal.any([requestSignal, AbortSignal.timeout(PULL_TIMEOUT_MS)]);
   if (IfMissing) {

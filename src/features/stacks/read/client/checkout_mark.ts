@@ -1,6 +1,7 @@
 /** Reads the file by which a project's folder is known as a checkout: see `read/checkout.model.ts`. */
 import { FleetError, messageOf } from "@/src/base/errors.ts";
 import { maybeJson } from "@/src/base/parse_json.ts";
+import { folderOf } from "@/src/core/stack/paths.ts";
 import { decode } from "@/src/model/json.ts";
 import { CHECKOUT_FILE } from "@/src/model/project_files/packed_files.ts";
 import { CheckoutMark } from "../checkout.model.ts";
@@ -29,6 +30,27 @@ export async function readCheckoutMark(
 export async function cloneIn(env: FileEnvironment, folder: string): Promise<string | undefined> {
   const mark = await markIn(env, folder);
   return mark?.CloneOf === undefined ? undefined : mark.Stack;
+}
+
+/**
+ * A compose file from elsewhere names the original, and so does one in a subfolder of the clone's.
+ * @param project the folder of a project that is no clone's
+ * @throws FleetError invalid if that project lies in a clone's folder, or the command runs in one
+ */
+export async function checkOutsideClones(env: FileEnvironment, project: string): Promise<void> {
+  for (const folder of new Set([project, env.cwd()].flatMap(withParents))) {
+    const clone = await cloneIn(env, folder);
+    if (clone === undefined) continue;
+    throw new FleetError(
+      "invalid",
+      `${folder} belongs to the clone ${clone}, but the files of ${project} could mean its original: use the clone's own files, or leave its folder`,
+    );
+  }
+}
+
+function withParents(folder: string): string[] {
+  const parent = folderOf(folder);
+  return parent === folder ? [folder] : [folder, ...withParents(parent)];
 }
 
 async function markIn(env: FileEnvironment, folder: string): Promise<CheckoutMark | undefined> {

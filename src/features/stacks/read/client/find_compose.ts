@@ -14,7 +14,7 @@ import { isAbsent, throwRefusal } from "./file_errors.ts";
 import { Variables } from "./variables.ts";
 import type { Provide } from "./providers.ts";
 import { DEFAULT_FILES, OVERRIDE_FILES } from "@/src/core/stack/load/file_names.ts";
-import { cloneIn } from "./checkout_mark.ts";
+import { checkOutsideClones, cloneIn } from "./checkout_mark.ts";
 
 /** The flags of all commands that read compose files. */
 export interface ComposeFlags {
@@ -92,7 +92,8 @@ export async function findCompose(context: FileContext, flags: ComposeFlags): Pr
   const folder = givenFolder ?? folderOfFirstFile(names, here);
   if (readsDotEnv) await variables.readDotEnv(folder);
   const clone = await cloneIn(env, folder);
-  if (clone !== undefined) variables.fixProjectName(clone);
+  if (clone === undefined) await checkOutsideClones(env, folder);
+  else variables.fixProjectName(clone);
   return { texts, folder, home, variables, lookup: variables.lookup };
 }
 
