@@ -5,6 +5,7 @@ import { nodeLink } from "@/src/api/node_answer.ts";
 import { silentLogger } from "@/src/base/log.ts";
 import { VolumeBackups } from "@/src/features/backups/leader/run_jobs.ts";
 import { deleteLeftovers } from "@/src/features/clones/removal/delete_leftovers.leader.ts";
+import { dropUnfinishedClones } from "@/src/features/clones/removal/remove_clone.core.ts";
 import { VolumeWork } from "@/src/features/volumes/jobs/volume_work.leader.ts";
 import { standIn } from "../../support/stand_in_program.ts";
 import { type Files, World } from "../stacks/world.ts";
@@ -176,4 +177,15 @@ Deno.test("a clone moves and removes none of the tags from which its original de
   };
   assert.deepEqual(await namesOfBuild("shop"), ["app:1", "app:new"]);
   assert.deepEqual(await namesOfBuild(TRIAL.at), []);
+});
+
+Deno.test("a restored cluster keeps the clone of an app that has no version", async () => {
+  await using shop = await shopWorld();
+  const { world } = shop;
+  const Labels = { "com.docker.stack.namespace": "blog" };
+  const spec = { Name: "blog_web", Labels, TaskTemplate: { ContainerSpec: { Image: "app:1" } } };
+  await world.backend.call("service.create", { spec });
+  await world.fleet("stack clone blog trial");
+  world.change(dropUnfinishedClones);
+  assert.equal(world.store.get("leftover", "trial"), undefined);
 });

@@ -65,6 +65,8 @@ export function dropUnfinishedClones(tx: Transaction): void {
   for (const name of stackNames(tx)) {
     const clone = cloneOf(tx, name);
     if (!clone || storedStack(tx, name)!.Current || tx.get("leftover", name)) continue;
+    // The clone of an app that Docker's client has deployed runs without a version.
+    if (servicesOf(tx, name).length > 0) continue;
     const NodeIDs = Array.from(tx.all("node"), ({ ID }) => ID).sort();
     tx.create("leftover", { ID: name, Of: clone.Of, Names: dataOf(tx, clone, []).names, NodeIDs });
   }
