@@ -28,6 +28,7 @@ const contextWith = (variables: Record<string, string>) =>
     env: {
       cwd: () => "/work",
       variable: (name: string) => variables[name],
+      exists: () => Promise.resolve(false),
       async readFile(path: string) {
         const text = FILES[path.replace("/work/", "")];
         if (text === undefined) throw new FleetError("not-found", `no such file: ${path}`);

@@ -102,7 +102,7 @@ Deno.test("one check follows a round of backups, and one a day reads data", asyn
   assert.ok((await world.ask(`${SHOP}/backups`))[0].CheckedAt);
   await world.lead();
   await world.clock.advance(DAY_MS * 1.1);
-  assert.deepEqual(world.asked.map(({ read }) => read), ["subset", "nothing", "subset"]);
+  assert.deepEqual(world.asked.map(({ read }) => read), ["share", "nothing", "share"]);
 });
 
 Deno.test("a limit of 0 reads no data, and a running check holds no backup back", async () => {
@@ -215,7 +215,7 @@ Deno.test("all data is read once after a restore has met damage that the structu
   await world.ask(`${SHOP}/restore`, {});
   await world.clock.advance(5_000);
   await world.backUp();
-  assert.deepEqual(world.asked.map(({ read }) => read), ["subset", "nothing", "all", "nothing"]);
+  assert.deepEqual(world.asked.map(({ read }) => read), ["share", "nothing", "all", "nothing"]);
 });
 
 Deno.test("no worker gets the person's password, and a failed check is a problem until a retry", async () => {

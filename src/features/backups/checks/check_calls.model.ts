@@ -20,8 +20,8 @@ const Inspection = obj({
   ...credentials,
   /** The time that the result gets. It covers all backups from before this time. */
   at: Time,
-  /** How much data is read back. A `subset` is the part that is due on one day. */
-  read: oneOf(["nothing", "subset", "all"]),
+  /** How much data is read back. `share` reads the subset that is due on one day. */
+  read: oneOf(["nothing", "share", "all"]),
   /** The most data that checks read in a day, if a person has set that. */
   dailyBytes: opt(uint),
   /** The result of the last check. */

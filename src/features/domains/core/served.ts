@@ -77,6 +77,8 @@ function shutPort(
   if (!shut) return undefined;
   const { answer, state, why } = judgeService(view, service, { nowMs });
   if (answer === "rests") return undefined;
+  // Only a container shows that its port is closed.
+  if (answers.sockets.length === 0 && answer !== "fails") return undefined;
   if (answer !== "fails") return shut;
   // The sockets tell more than the judge: they name the ports that are open.
   const Failure = state === "unreachable"

@@ -71,7 +71,7 @@ async function shop({ backups, data, folder, ...world }: World, remote?: Reposit
   let known: RepositoryCheck | undefined;
   const inspect = async (more: Partial<Inspection> = {}) =>
     known = await inspectRepository(backups, {
-      ...{ access, at: new Date().toISOString(), read: "subset", ...(known && { known }) },
+      ...{ access, at: new Date().toISOString(), read: "share", ...(known && { known }) },
       ...(!remote && { password: PASSWORD }),
       expected: made.slice(-1).map(({ ID, Time }) => ({ Of: "stack", Name: "shop", ID, Time })),
       ...more,

@@ -55,14 +55,14 @@ async function checkRegularly(
   // `Round` is the stored progress in reading all data back, subset by subset.
   const isSubsetDue = (): boolean =>
     nextReadMs(currentCheck(store)?.Round, dailyBytes, lastProofs(store)) <= startMs;
-  const { damage } = await inspect(check, { read: isSubsetDue() ? "subset" : "nothing" });
+  const { damage } = await inspect(check, { read: isSubsetDue() ? "share" : "nothing" });
   // A restore has met changed data, which the daily subsets might reach only in weeks. So all data
   // is read now, unless a person has set a daily limit.
   if (hasRestoreMetDamage && dailyBytes === undefined && !damage) {
     await inspect(check, { read: "all" });
   }
   // A node that finds new damage reports it before it reads its subset, so the subset can remain due.
-  if (isSubsetDue()) await inspect(check, { read: "subset" });
+  if (isSubsetDue()) await inspect(check, { read: "share" });
 }
 
 /**

@@ -11,6 +11,7 @@ import { timeMs } from "@/src/model/meta.ts";
 import { action, type Problem } from "@/src/model/problem.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import type { View } from "@/src/model/view.ts";
+import { checkStackExists } from "../../inventory/core/stack_data.ts";
 import { tasksWith } from "../../inventory/core/volume_users.ts";
 
 /** How long people are told that data has come from a copy. */
@@ -56,6 +57,7 @@ export function dismissFailover(
   { tx }: ControlContext,
   { name }: ControlArgs<"failover.dismiss">,
 ): null {
+  if (!tx.byName("service", name)) checkStackExists(tx, name);
   for (const volume of [...tx.all("volume")]) {
     const isOfApp = ({ NodeID }: VolumePlace) =>
       tasksWith(tx, NodeID, volume.ID).some((task) => appOf(tx, task) === name);
