@@ -1,6 +1,7 @@
 /** The managers check and plan the dashboard's changes of a domain. */
 import assert from "node:assert/strict";
-import { loginHash } from "@/src/features/domains/login_hash.handlers.ts";
+import { verify } from "unixcrypt";
+import { isLogin } from "@/src/model/domains/domain_logins.ts";
 import type { DomainChange } from "@/src/features/domains/model/domain_change.ts";
 import type { ListedDomain } from "@/src/features/domains/model/listed_domain.ts";
 import type { Person } from "@/src/model/access/person.ts";
@@ -43,7 +44,8 @@ Deno.test("a login comes back as a hash, and leaves the domain's entry alone", a
   const same = { Former: "b.lan", Name: "b.lan" };
   const Login = { Name: "ann", Password: "a long password" };
   const { Logins = "", ...rest } = await world.plan({ ...same, Login });
-  assert.equal(Logins, `ann:${await loginHash(Login.Password, Logins.split("$")[2])}`);
+  assert(isLogin(Logins) && Logins.startsWith("ann:$6$"), Logins);
+  assert(verify(Login.Password, Logins.slice("ann:".length)));
   assert.deepEqual(rest, { Domains: DOMAINS });
   assert.equal((await world.plan({ ...same, EndsLogins: true })).Logins, "");
 });

@@ -1,3 +1,4 @@
+import { encrypt as loginHash } from "unixcrypt";
 import type { Context } from "hono";
 import { nodeLink } from "@/src/api/node_answer.ts";
 import { FleetError } from "@/src/base/errors.ts";
@@ -22,7 +23,6 @@ import { lookUp } from "@/src/api/routes/lookup.ts";
 import { checkStack } from "@/src/core/access/changes.ts";
 import { STACK_LABEL } from "@/src/core/data/location/task_data.ts";
 import { canChange, checkNewLogin, planDomainChange } from "../core/domain_change.ts";
-import { loginHash } from "../login_hash.handlers.ts";
 import { DomainRequest } from "../model/domain_change.ts";
 
 const SettingsBody = obj({
@@ -60,7 +60,7 @@ export const domainRoutes: readonly Route[] = [
       const { Login, EndsLogins } = body;
       if (Login) checkNewLogin(Login);
       const withoutNew = EndsLogins ? "" : undefined;
-      const logins = Login ? `${Login.Name}:${await loginHash(Login.Password)}` : withoutNew;
+      const logins = Login ? `${Login.Name}:${loginHash(Login.Password)}` : withoutNew;
       return await read(c, own, (view) => {
         const service = view.get(
           "service",
