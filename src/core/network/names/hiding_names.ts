@@ -27,7 +27,7 @@ export function hidingNames(picture: Picture): Hides {
       ...own.addresses.map(({ address }) => address),
       ...services.get(serviceId)?.networks.flatMap(({ vip, fixed }) => [vip, fixed]) ?? [],
     ]);
-    return endpoints.values().filter((one) => areNeighbours(one, own)).some((asker) => {
+    return endpoints.values().filter((one) => areNeighbours(picture, one, own)).some((asker) => {
       const from = asker.addresses.find(({ networkId }) => !networks.get(networkId)?.ingress);
       index ??= earlyIndex(picture);
       const answer = index.answer(from?.address ?? "", { name, type: "A" });
@@ -38,9 +38,17 @@ export function hidingNames(picture: Picture): Hides {
   };
 }
 
-const areNeighbours = (a: EndpointAssignment, b: EndpointAssignment): boolean =>
-  a.nodeId === b.nodeId &&
-  a.addresses.some(({ networkId }) => b.addresses.some((on) => on.networkId === networkId));
+function areNeighbours(picture: Picture, a: EndpointAssignment, b: EndpointAssignment): boolean {
+  if (a.nodeId !== b.nodeId) return false;
+  const ofB = joinedNetworkIds(picture, b);
+  return joinedNetworkIds(picture, a).some((id) => ofB.includes(id));
+}
+
+/** With `via`, a task has an address on the mesh's network, but its container is not on it. */
+function joinedNetworkIds({ networks }: Picture, endpoint: EndpointAssignment): string[] {
+  const ids = endpoint.addresses.map(({ networkId }) => networkId);
+  return endpoint.publishing?.via ? ids.filter((id) => !networks.get(id)?.ingress) : ids;
+}
 
 /** The ids of the services and tasks that have each name, or have a link with it. */
 function usersByName({ services, endpoints }: Picture): Map<string, string[]> {

@@ -3,7 +3,7 @@ import type { NetworkAssignment } from "../../../model/calls/session.ts";
 import { hidingNames } from "./hiding_names.ts";
 
 const NETWORKS = ["ingress", "shop", "blog", "proxy"];
-type Row = readonly [service: string, node: string, networks: string];
+type Row = readonly [service: string, node: string, networks: string, via?: string | undefined];
 
 /** Whether the first task may not have `name`, which is an alias of its service. */
 function hides(name: string, ...rows: Row[]): boolean {
@@ -28,8 +28,9 @@ function hides(name: string, ...rows: Row[]): boolean {
       }));
       return [service, { name: service, stack, networks }];
     })),
-    endpoints: new Map(rows.map(([service, nodeId, on], i) => [`t${i}`, {
+    endpoints: new Map(rows.map(([service, nodeId, on, via], i) => [`t${i}`, {
       ...{ nodeId, service, serviceId: service, names: [], serving: true },
+      ...(via && { publishing: { ports: [], via } }),
       addresses: on.split(" ").map((networkId) => ({ networkId, address: at(networkId, 10 + i) })),
     }])),
   })("t0", name);
@@ -53,6 +54,19 @@ Deno.test("a container's name hides nothing of another stack from a neighbour on
     assert.ok(!beside("n2", `${shared} blog`));
     assert.ok(!beside("n1", "blog"));
   }
+});
+
+Deno.test("a container that stays off the mesh's network, as a clone's does, takes no name away", () => {
+  const beside = (ownVia?: string, otherVia?: string): boolean =>
+    hides("web", ["shop_app", "n1", "shop ingress", ownVia], [
+      "blog_web",
+      "n1",
+      "blog ingress",
+      otherVia,
+    ]);
+  assert.ok(beside());
+  assert.ok(!beside(undefined, "blog"));
+  assert.ok(!beside("shop"));
 });
 
 Deno.test("a container's name stands for no outside address on the mesh's network", () => {
