@@ -5,6 +5,7 @@ import { dueProof } from "@/src/features/clones/proofs/core/due_proofs.ts";
 import { newsOf } from "@/src/features/history/core/news.ts";
 import type { ClusterStatus } from "@/src/features/stacks/status/app_status.model.ts";
 import { timeText } from "@/src/model/meta.ts";
+import { withStop } from "@/src/model/services/stopped.ts";
 import { SharedRepository } from "../backups/shared_repository.ts";
 import { SHOP, shopFile } from "../volumes/stack_data_world.ts";
 import { proofWorld } from "./proof_world.ts";
@@ -145,6 +146,18 @@ const FINDINGS: Readonly<Record<string, [(world: World) => unknown, string, RegE
     "failed",
     /the check of db has ended with code 1: no orders/,
   ],
+  "an app that was stopped": [
+    async (world) => {
+      world.write((tx) => {
+        for (const service of [...tx.all("service")]) {
+          tx.update("service", { ...service, Spec: withStop(service.Spec) });
+        }
+      });
+      await backUp(world);
+    },
+    "unprovable",
+    /none of its services ran/,
+  ],
   "a silent registry": [
     (world) => world.answers.set("image-origin", () => "unknown"),
     "unprovable",
@@ -159,6 +172,14 @@ const FINDINGS: Readonly<Record<string, [(world: World) => unknown, string, RegE
     (world) => {
       world.crashing = "app";
       world.answers.set("update-log", () => "getaddrinfo EAI_AGAIN api.example.com");
+    },
+    "unprovable",
+    /app needs the internet/,
+  ],
+  "a need of an address in the local network": [
+    (world) => {
+      world.crashing = "app";
+      world.answers.set("update-log", () => "Error: connect ETIMEDOUT 192.168.1.9:1883");
     },
     "unprovable",
     /app needs the internet/,
@@ -256,7 +277,7 @@ Deno.test("an app with a schedule is proven after a day, then weekly, and daily 
   assert.equal(dueProof(world.store, world.clock.now()), undefined);
   const nights: number[] = [];
   for (let night = 1; night <= 10; night++) {
-    world.found = night === 8 ? { hasContent: false } : {};
+    world.crashing = night === 8 ? "app" : "";
     if (await nextNight(world)) nights.push(night);
   }
   assert.deepEqual(nights, [1, 8, 9]);
@@ -266,8 +287,8 @@ Deno.test("no proof is due without a schedule, or after the owner has turned the
   using unscheduled = await proofWorld();
   assert.equal(await nextNight(unscheduled), false);
   using world = await scheduledWorld();
-  world.found = { hasContent: false };
-  assert.equal(await nextNight(world), true);
+  world.crashing = "app";
+  assert.deepEqual([await nextNight(world), alerts(world).length], [true, 1]);
   await world.deploy(withCheck("off"));
   assert.deepEqual([await nextNight(world), alerts(world)], [false, []]);
 });
@@ -295,7 +316,7 @@ Deno.test("scheduled proofs stay within the checks' limit on reading", async () 
 
   await limitTo(8);
   await world.skip(6 * 24);
-  world.found = { hasContent: false };
+  world.crashing = "app";
   const nights = [];
   for (let night = 1; night <= 6; night++) nights.push(await nextNight(world));
   assert.deepEqual(nights, [true, false, false, false, true, false]);

@@ -123,14 +123,17 @@ function newSqliteFile(facts: DataFacts): Objection | undefined {
 
 /** With a check of the owner, that check says how much data the app must have. */
 function emptiness(facts: DataFacts): Objection | undefined {
-  const { restored, servers, checked } = facts;
+  const { restored, started, servers, checked } = facts;
   const server = servers.find(({ state, service }) =>
     state === "empty" && !checked.includes(service)
   );
   if (server) return failed(`${server.kind} in ${server.service} has no rows`);
   if (checked.length > 0 || restored.length === 0) return undefined;
   if (!restored.some(({ hasContent }) => hasContent)) {
-    return failed("all its volumes and folders are empty");
+    // The live app would have written the same files, so the backup lacks them.
+    return started.some(({ hasContent }) => hasContent)
+      ? failed("all its volumes and folders were empty, and the app has filled them anew")
+      : unprovable("all its volumes and folders are empty");
   }
   if (databasesOf(facts).some(({ state }) => state !== "empty")) return undefined;
   const survey = restored.find(({ sqliteFiles }) => sqliteFiles[0]);

@@ -26,6 +26,8 @@ const OUT_OF_REACH = new RegExp(
     "(could not|couldn't|can't|cannot|failed to|unable to) (resolve|translate|lookup)",
     "name resolution|name or service not known|name does not resolve|no such host",
     "server misbehaving|network (is )?unreachable|no route to host",
+    // The seal drops the packets to an address, so the client only runs out of time.
+    "ETIMEDOUT|i/o timeout|connect.*time(d )?out|: timed out",
   ].join("|"),
   "i",
 );

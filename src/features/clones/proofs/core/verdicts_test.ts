@@ -52,14 +52,19 @@ Deno.test("a backup with only a dump is no alarm, and a check of that service pr
 
 Deno.test("data without content fails, unless the owner's check accepts it", () => {
   const cases = [
-    { restored: [survey({ hasContent: false })] },
+    { restored: [survey({ hasContent: false })], started: [survey()] },
     { restored: [sqlite("empty")] },
     { restored: [postgresIn(".")], servers: server("empty") },
   ];
   for (const facts of cases) {
-    assert.match(verdictOn(facts), /^failed: .*(are empty|has no rows)/);
+    assert.match(verdictOn(facts), /^failed: .*(were empty|has no rows)/);
     assert.equal(verdictOn({ ...facts, checked: ["db"] }), "proven");
   }
+});
+
+Deno.test("an app that writes nothing into its empty volumes raises no alarm", () => {
+  const restored = [survey({ hasContent: false })];
+  assert.equal(verdictOn({ restored }), "unprovable: all its volumes and folders are empty");
 });
 
 Deno.test("a new SQLite file fails only if the backup has no other database with rows", () => {

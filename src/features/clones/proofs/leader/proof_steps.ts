@@ -18,6 +18,8 @@ import { readRecord, repositoryNode } from "@/src/features/backups/restore/leade
 import { namesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import { callWithRetries } from "@/src/features/volumes/jobs/job_link.calls.ts";
 import { isFolder } from "@/src/model/data/task_data.ts";
+import { hasSchedule } from "@/src/model/services/schedule_labels.ts";
+import { wantsNoTasks } from "@/src/model/services/stopped.ts";
 import { beginWith, type JobKind } from "@/src/roles/manager/job_runner.ts";
 import { chooseNodes } from "../../making/choose_nodes.calls.ts";
 import { sourceOfBackup } from "../../making/core/clone_sources.ts";
@@ -138,7 +140,9 @@ interface Read {
 async function readBackup(run: Proof, backup: StackBackup): Promise<Read> {
   const job = jobOf(run);
   const record = await readRecord(run, job);
-  if (record.State.Services.length === 0) throwIfAny(unprovable("it was down at its backup"));
+  // The clone would start nothing either, and so pass without any evidence.
+  const isAtRest = record.State.Services.every((spec) => wantsNoTasks(spec) || hasSchedule(spec));
+  if (isAtRest) throwIfAny(unprovable("none of its services ran at its backup"));
   const doubt = await objectionToImages(run, repositoryNode(run.store, job), record);
   if (doubt?.Outcome === "failed") throwIfAny(doubt);
   return { backup, record, doubt };
