@@ -53,7 +53,7 @@ export function AppDataCard({ data, isOpen }: { data: AppData; isOpen: boolean }
       )}
       <Warnings of={[status?.Problem, lacked[0] && `Not in backups: ${uncoveredText(lacked)}`]} />
       <JobLines of={jobs} />
-      <Folds of={data} owner={name} isOpen={isOpen || !status} />
+      <Folds of={data} owner={name} isOpen={isOpen || !status} isClone={status?.IsClone} />
     </section>
   );
 }

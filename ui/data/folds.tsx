@@ -27,7 +27,12 @@ function extent(all: readonly Pick<KeptTree, "Node" | "Bytes">[]): string {
 
 /** The volumes are unfolded with `isOpen`, and while something is wrong with one. */
 export function Folds(
-  { of: { used, unused, kept }, owner, isOpen }: { of: DataGroup; owner: string; isOpen: boolean },
+  { of: { used, unused, kept }, owner, isOpen, isClone = false }: {
+    of: DataGroup;
+    owner: string;
+    isOpen: boolean;
+    isClone?: boolean | undefined;
+  },
 ) {
   return (
     <>
@@ -42,7 +47,9 @@ export function Folds(
               caption={`Volumes of ${owner}`}
               head={["Volume", "Machine", "Size", "Last backup", "State", ""]}
             >
-              {volumes.map((one) => <VolumeRow key={`${one.NodeID} ${one.Name}`} volume={one} />)}
+              {volumes.map((one) => (
+                <VolumeRow key={`${one.NodeID} ${one.Name}`} volume={one} isOfClone={isClone} />
+              ))}
             </Table>
           </details>
         )
@@ -59,7 +66,7 @@ function troubleOf(volume: ListedVolume): string | undefined {
   return volume.Missing ? "the data is missing on the machine" : "the machine does not answer";
 }
 
-function VolumeRow({ volume }: { volume: ListedVolume }) {
+function VolumeRow({ volume, isOfClone }: { volume: ListedVolume; isOfClone: boolean }) {
   const { Name: name, Node, NodeID, Bytes, BackupAt, Aliases, Copies } = volume;
   const actions = Object.entries(ACTIONS).filter(([key]) => key !== "move" || volume.Available);
   return (
@@ -82,7 +89,7 @@ function VolumeRow({ volume }: { volume: ListedVolume }) {
         <VolumeState volume={volume} />
       </td>
       <td class="actions">
-        {isOperator() && (
+        {isOperator() && !isOfClone && (
           <a class="button" href={backupsPage(name)}>
             Backups <span class="hidden-text">of {name}</span>
           </a>
