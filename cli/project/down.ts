@@ -2,6 +2,7 @@ import { checkStackName } from "@/src/core/stack/naming.ts";
 import { keptVolumes } from "@/src/core/stack/convert/unnamed_volumes.ts";
 import type { ApiService } from "@/src/client/api_types.ts";
 import type { DownRequest } from "@/src/features/stacks/down/down_request.model.ts";
+import type { StackDetails } from "@/src/features/stacks/overview/listed_stack.model.ts";
 import type { KeptData } from "@/src/features/stacks/data/model/kept_data.ts";
 import { STACKS_FOLDER } from "@/src/model/containers/bind_settings.ts";
 import {
@@ -89,14 +90,18 @@ export async function down(
     } else if (left.length === 0) warn(`Nothing found in stack: ${stack}`);
   }
   printRemovals(context, Removals);
-  for (const line of keptLines(Kept, services, details.NodeID)) print(line);
+  for (const line of keptLines(Kept, services, details)) print(line);
   tellLeftData(context, stack, left);
   if (Removals.some(({ HasFailed }) => HasFailed)) return EXIT.failed;
   if (flags.volumes && !file) checkNoVolumeIsLeft(stack, left);
 }
 
 /** Names the node of each volume and folder, and warns if Compose would not find one of them. */
-function keptLines(kept: readonly KeptData[], services: readonly ApiService[], here: string) {
+function keptLines(
+  kept: readonly KeptData[],
+  services: readonly ApiService[],
+  { NodeID: here, IsClone }: StackDetails,
+) {
   if (kept.length === 0) return [];
   const unnamed = services.flatMap(({ Spec }) => Object.values(keptVolumes(Spec)));
   const hidden = kept.filter(({ Name, NodeID, IsMissing }) =>
@@ -107,5 +112,7 @@ function keptLines(kept: readonly KeptData[], services: readonly ApiService[], h
   const names = [...new Set(hidden.map(({ Name }) => Name))].join(", ");
   const hint =
     `"docker compose up" would start without ${names}: "fleet eject" hands the project back with its data.`;
-  return ["Kept for the next fleet up:", ...lines, ...hidden.length > 0 ? [hint] : []];
+  // Docker Compose would run a clone's file on the original's data.
+  const needsHint = hidden.length > 0 && !IsClone;
+  return ["Kept for the next fleet up:", ...lines, ...needsHint ? [hint] : []];
 }

@@ -2,6 +2,7 @@
 import { FleetError } from "@/src/base/errors.ts";
 import { maybeJson } from "@/src/base/parse_json.ts";
 import type { Provide, Provider } from "@/src/features/stacks/read/client/providers.ts";
+import { isClone } from "@/src/features/stacks/records/is_clone.client.ts";
 import type { VerbContext } from "../verb.ts";
 
 type Step = "up" | "stop" | "down";
@@ -12,6 +13,11 @@ const MAX_OUTPUT_CHARS = 1024 * 1024;
 /** @throws FleetError if the program is missing, or reports a failure */
 export const providing = (context: VerbContext, step: Step): Provide => async (provider) => {
   const { project, key, program, options } = provider;
+  // No seal holds a program of this machine, and its options name what the original uses.
+  if (await isClone(context.client, project)) {
+    context.warn(`Leaving out ${key}: a clone runs no provider`);
+    return {};
+  }
   const described = await run(context, provider, ["metadata"]);
   const metadata = (described.code === 0 && maybeJson(described.text) || {}) as Metadata;
   if (step === "stop" && !metadata.stop) return {};

@@ -91,16 +91,22 @@ async function untilMade(context: VerbContext, name: string): Promise<void> {
 
 /** Waits for the verdict on the clone's first deployment. Returns the exit code. */
 async function reportStart(context: VerbContext, name: string): Promise<number> {
-  const { client, print } = context;
+  const { client, print, warn } = context;
   // An app that Docker's client has deployed has no version, and so its clone has no deployment.
   const deployment = await client.get<Deployment>(`${stackPath(name)}/deployments/1`)
     .catch(ignoreMissing);
   const code = deployment ? await followDeployment(context, deployment, { quiet: true }) : EXIT.ok;
-  if (code !== EXIT.ok) return code;
-  const { Address, IsOpen } = await statusOf(context, name);
-  const state = `${deployment ? "runs" : "is starting"}, ${IsOpen ? "with a way out" : "sealed"}`;
-  print(printableLine(`${name} ${state}${Address ? `: ${Address}` : ""}`));
-  return EXIT.ok;
+  const { Address, IsOpen, IsStopped } = await statusOf(context, name);
+  const seal = IsOpen ? "with a way out" : "sealed";
+  if (code !== EXIT.ok) {
+    if (!IsOpen) warn(`${name} is sealed: an app that needs the internet starts only with --open`);
+  } else if (IsStopped) {
+    print(`${name} is stopped as its original was, and ${seal}: fleet up in its folder starts it`);
+  } else {
+    const state = deployment ? "runs" : "is starting";
+    print(printableLine(`${name} ${state}, ${seal}${Address ? `: ${Address}` : ""}`));
+  }
+  return code;
 }
 
 /** Returns the line that says where the project is, or how to change the clone without one. */

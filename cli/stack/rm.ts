@@ -30,6 +30,8 @@ import {
   usedData,
   volumeNames,
 } from "./left_data.ts";
+import { stackPath } from "@/src/features/stacks/deploy/deployments.client.ts";
+import type { StackDetails } from "@/src/features/stacks/overview/listed_stack.model.ts";
 import { managersStack } from "./stack_details.ts";
 import { volumesOfFile } from "../project/file_volumes.ts";
 import { AGAIN, poll } from "../poll.ts";
@@ -83,10 +85,16 @@ export const verb = defineVerb({
         if (!await waitUntilGone(context, stack, timeoutMs)) break;
       }
     }
-    for (const stack of removed) tellLeftData(context, stack, await usedData(client, stack));
+    for (const stack of removed) await tellWhatStays(context, stack);
     return removed.length < stacks.length ? EXIT.failed : EXIT.ok;
   },
 });
+
+async function tellWhatStays(context: VerbContext, stack: string): Promise<void> {
+  const details = await context.client.get<StackDetails>(stackPath(stack)).catch(ignoreMissing);
+  if (!details?.IsClone) return tellLeftData(context, stack, details?.UsedData ?? []);
+  context.warn(`The data of the clone stays. To delete it: fleet stack rm --volumes ${stack}`);
+}
 
 /** Asks if the removal deletes something that exists nowhere else. @throws FleetError */
 async function confirmLosses(

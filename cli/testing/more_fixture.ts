@@ -257,7 +257,7 @@ const ROUTES: Readonly<Record<string, unknown>> = {
   },
   "POST /fleet/stacks/shop/clone": {
     Name: "shop-test",
-    Lines: ["volume shop_db: copied to h2"],
+    Lines: ["volume shop_db: to be copied to h2"],
     Warnings: [
       "volume shop-test_cache begins empty, because the source has no files of it to copy",
     ],

@@ -5,6 +5,8 @@ import { addressOfClone } from "@/src/core/stack/seal/own_address.ts";
 import { jobProgress } from "@/src/features/backups/jobs/job_progress.model.ts";
 import { jobOfStack, makesClone } from "@/src/features/backups/records/model/data_job.ts";
 import { storedStack } from "@/src/features/stacks/versions/model/stack_lookups.ts";
+import { servicesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
+import { wantsNoTasks } from "@/src/model/services/stopped.ts";
 import type { View } from "@/src/model/view.ts";
 import type { CloneStatus } from "./records/model/clone_api.ts";
 import type { Leftover } from "./records/model/leftover.ts";
@@ -23,7 +25,8 @@ export function cloneStatus(view: View, Name: string): CloneStatus {
     return { ...facts, State: "copying", Job: { ID: job.ID, Step: jobProgress(job).Step } };
   }
   const Address = addressOfClone(view, Name);
-  return { ...facts, State: "made", ...(Address !== undefined && { Address }) };
+  const IsStopped = servicesOf(view, Name).every(({ Spec }) => wantsNoTasks(Spec));
+  return { ...facts, State: "made", IsStopped, ...(Address !== undefined && { Address }) };
 }
 
 function leftoverStatus(view: View, { ID, Of, GoneAt, Problem, Failures }: Leftover): CloneStatus {

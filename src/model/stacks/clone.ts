@@ -55,6 +55,13 @@ export function checkIsNoClone(view: View, stack: string, lack: string): void {
   );
 }
 
+/** The refusal of a command in the folder of a clone that no longer exists. */
+export const removedClone = (name: string): FleetError =>
+  new FleetError(
+    "not-found",
+    `the clone ${name} was removed: delete its folder, and make a new clone with fleet stack clone`,
+  );
+
 /** Whether the stack only exists to prove a backup. Whatever happens to it is the proof's result. */
 export const isProofClone = (view: View, stack: string | undefined): boolean =>
   cloneOf(view, stack)?.IsProof === true;

@@ -82,7 +82,7 @@ Deno.test("in a clone's folder, fleet up finds nothing to change, and edits reac
 
   const edited = SHOP["compose.yaml"]!.replace("postgres:17", "app:1");
   world.write({ "compose.yaml": edited, ".env": SHOP[".env"]!, key: "test" }, TRIAL.at);
-  await world.fleet("up -d", TRIAL);
+  assert.doesNotMatch(await world.fleet("up -d", TRIAL), /undoes that/);
   assert.match(specsOf("trial")[0]!.TaskTemplate!.ContainerSpec!.Image!, /^app:1/);
   assert.match(await world.refused("up -d -p shop", TRIAL), /deploys only under that name/);
   await Deno.remove(`${world.root}/shop/trial/compose.yaml`);
@@ -177,6 +177,65 @@ Deno.test("a clone moves and removes none of the tags from which its original de
   };
   assert.deepEqual(await namesOfBuild("shop"), ["app:1", "app:new"]);
   assert.deepEqual(await namesOfBuild(TRIAL.at), []);
+});
+
+Deno.test("the folder of a removed clone builds, pulls and removes nothing", async () => {
+  await using shop = await shopWorld();
+  const { world } = shop;
+  await world.fleet("stack clone shop trial");
+  await world.fleet("stack rm --yes --volumes trial");
+  using _ = standIn("docker", "exit 1");
+  const file = 'services: {web: {image: "app:1", build: .}, db: {provider: {type: cloud}}}';
+  world.write({ "compose.yaml": file, Dockerfile: "FROM scratch" }, TRIAL.at);
+  const program = (args: readonly string[]): string => assert.fail(`it has run ${args}`);
+  const lines = [
+    "up -d",
+    "compose build",
+    "compose run web",
+    "compose pull",
+    "compose down --rmi all",
+  ];
+  for (const line of lines) {
+    const { text } = await world.run(line, { ...TRIAL, program });
+    assert.match(text, /the clone trial was removed/, line);
+  }
+});
+
+Deno.test("the clone of a stopped app is not said to run", async () => {
+  await using shop = await shopWorld();
+  await shop.world.fleet("compose stop");
+  assert.match(await shop.world.fleet("stack clone shop trial"), /trial is stopped/);
+});
+
+Deno.test("the advice on a clone's data names no way to its original's", async () => {
+  await using shop = await shopWorld();
+  const { world } = shop;
+  await world.fleet("stack clone shop trial");
+  const Users = [{ Slot: "trial_db.1", Stack: "trial", At: "2025-01-01T00:00:00Z" }];
+  const elsewhere = [{ NodeID: "node2", Users }];
+  world.change((tx) => {
+    if (tx.get("volume", "trial_db")) tx.remove("volume", "trial_db");
+    tx.create("volume", { ID: "trial_db", Places: elsewhere });
+  });
+  const said = await world.fleet("down", TRIAL);
+  assert.match(said, /Kept for the next fleet up/);
+  assert.doesNotMatch(said, /docker compose|eject/);
+  assert.match(await world.fleet("stack rm --yes trial"), /fleet stack rm --volumes trial\n/);
+});
+
+Deno.test("no provider runs for a clone", async () => {
+  await using shop = await shopWorld();
+  const { world } = shop;
+  await world.fleet("stack clone shop trial");
+  const file = SHOP["compose.yaml"]!.replace(
+    "  web:",
+    "  queue: {provider: {type: cloud}}\n  web:",
+  );
+  world.write({ "compose.yaml": file }, TRIAL.at);
+  const program = (args: readonly string[]): string => assert.fail(`it has run ${args}`);
+  for (const line of ["up -d", "compose down"]) {
+    assert.match(await world.fleet(line, { ...TRIAL, program }), /Leaving out queue/, line);
+  }
 });
 
 Deno.test("a restored cluster keeps the clone of an app that has no version", async () => {

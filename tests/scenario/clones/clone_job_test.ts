@@ -95,7 +95,7 @@ Deno.test("a clone gets the writes that a failover has left behind", async () =>
   await assert.rejects(clone(world, { Kept: "shop_db@2001-01-01T00:00:00.000Z" }), /no old data/);
   const { Lines, Warnings } = await clone(world, { Kept: `shop_db@${At}` });
 
-  assert.deepEqual(Lines, ["volume shop_db: copied to h3"]);
+  assert.deepEqual(Lines, ["volume shop_db: to be copied to h3"]);
   assert.match(Warnings.join(), /trial_files begins empty/);
   assert.deepEqual(world.homes("trial_db"), ["trial_db.1 node3"]);
   assert.deepEqual(world.seen.filter((call) => call.endsWith("clone-copy")), ["h3 clone-copy"]);

@@ -107,6 +107,6 @@ async function findKept(
 function linesOf(view: View, parts: readonly ClonePart[]): string[] {
   return [...Map.groupBy(parts, ({ NodeID }) => NodeID)].map(([nodeId, onNode]) => {
     const titles = onNode.map(({ SavedAs }) => dataTitle(SavedAs!)).join(", ");
-    return `${titles}: copied to ${nameOfNode(view, nodeId)}`;
+    return `${titles}: to be copied to ${nameOfNode(view, nodeId)}`;
   });
 }

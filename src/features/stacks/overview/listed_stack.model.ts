@@ -51,6 +51,8 @@ export interface StackDetails extends ListedStack, Pick<Stack, "Rules" | "Data">
   readonly Folders: readonly string[];
   /** The data that it has used, also after its removal. */
   readonly UsedData?: readonly KeptData[];
+  /** Set for a clone, also after its services are removed. */
+  readonly IsClone?: boolean;
   /** Before its first deployment: the folders from which other stacks were deployed. */
   readonly OtherProjects?: readonly string[];
   /** The node that answers. */

@@ -1,5 +1,6 @@
 /** Presents a stack to clients, in lists and by itself. */
 import { mountsOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
+import { cloneOf } from "@/src/model/stacks/clone.ts";
 import type { View } from "@/src/model/view.ts";
 import { rulesOfStack, servicesOf } from "../records/core/stack_services.ts";
 import { differencesOf } from "../versions/core/changed_services.ts";
@@ -38,6 +39,7 @@ export function stackDetails(view: View, name: string, NodeID: string): StackDet
     Services: specs.map(({ Name = "" }) => Name),
     Folders: [...new Set(sources.filter((source) => source.startsWith("/")))],
     UsedData: dataOfStack(view, name),
+    ...(cloneOf(view, name) && { IsClone: true }),
     ...(OtherProjects.length > 0 && { OtherProjects }),
     ChecksMeaning: true,
   };

@@ -33,6 +33,8 @@ export interface CloneStatus {
   readonly At?: string;
   readonly Backup?: string;
   readonly IsOpen?: boolean;
+  /** Set if no service is meant to run, as in the clone of a stopped app. */
+  readonly IsStopped?: boolean;
   readonly Address?: string;
   readonly Job?: { readonly ID: string; readonly Step: string };
   /** Why the clone could not be made. */

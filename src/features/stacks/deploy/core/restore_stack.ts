@@ -112,11 +112,12 @@ function revive(
     const services = specs
       .map(({ Name = "" }) => ({ Name, Changed: true }))
       .filter(({ Name }) => !others.includes(Name));
-    const edits = imageEdits(tx, name, specs);
+    // A clone's first version brings back no earlier one, and its folder has that version's files.
+    const isClone = cloneOf(tx, name) !== undefined;
+    const edits = isClone ? {} : imageEdits(tx, name, specs);
     const originals = originalsOf(revival);
     const order = { name, author, services, others, writes, data, edits, originals, version };
-    // A clone's first version brings back no earlier one.
-    const cause = cloneOf(tx, name) ? {} : { cause: "restore" } as const;
+    const cause = isClone ? {} : { cause: "restore" } as const;
     number = perform(context, "stack.deploy", { ...order, ...cause }).number;
   } else {
     perform(context, "stack.write", { name, writes });

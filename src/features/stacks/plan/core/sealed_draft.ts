@@ -10,7 +10,13 @@ import { sealStack } from "@/src/core/stack/seal/seal.ts";
 import { specOf } from "@/src/model/networks/create_request.ts";
 import type { NetworkSpec } from "@/src/model/networks/network.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
-import { checkIsNoClone, type Clone, cloneOf, ownDataName } from "@/src/model/stacks/clone.ts";
+import {
+  checkIsNoClone,
+  type Clone,
+  cloneOf,
+  ownDataName,
+  removedClone,
+} from "@/src/model/stacks/clone.ts";
 import { stackService } from "@/src/model/stacks/compose_labels.ts";
 import type { View } from "@/src/model/view.ts";
 import type { PlacedPaths } from "../../project_files/core/place_paths.ts";
@@ -37,12 +43,7 @@ export interface Asked {
 export function maybeSealed(view: View, request: DeployRequest, asked: Asked): Asked {
   const { objects, paths, contents } = asked;
   const clone = cloneOf(view, objects.name);
-  if (!clone && request.Folder?.IsOfClone) {
-    throw new FleetError(
-      "not-found",
-      `the clone ${objects.name} was removed: delete its folder, and make a new clone with fleet stack clone`,
-    );
-  }
+  if (!clone && request.Folder?.IsOfClone) throw removedClone(objects.name);
   if (!clone) return asked;
   if (request.Repo) checkIsNoClone(view, clone.Name, "follows no repository");
   if (request.Takeover) checkIsNoClone(view, clone.Name, "takes over no project of Compose");

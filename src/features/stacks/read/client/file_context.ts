@@ -3,6 +3,7 @@
  * shell, and a deployment from Git gives a checkout.
  */
 import type { FileUse } from "@/src/base/file_limits.ts";
+import type { ApiClient } from "@/src/client/client.ts";
 import type { FoundPath } from "@/src/core/stack/project_files/project_paths.ts";
 import type { PathAccess } from "../../records/model/stack.ts";
 
@@ -39,5 +40,7 @@ export interface FileEnvironment {
 /** What reading a stack needs. */
 export interface FileContext {
   readonly env: FileEnvironment;
+  /** It is asked only in a clone's folder, whether that clone still exists. */
+  readonly client?: ApiClient;
   warn(line: string): void;
 }

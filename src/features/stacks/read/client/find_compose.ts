@@ -14,6 +14,8 @@ import { isAbsent, throwRefusal } from "./file_errors.ts";
 import { Variables } from "./variables.ts";
 import type { Provide } from "./providers.ts";
 import { DEFAULT_FILES, OVERRIDE_FILES } from "@/src/core/stack/load/file_names.ts";
+import { removedClone } from "@/src/model/stacks/clone.ts";
+import { isClone } from "../../records/is_clone.client.ts";
 import { checkOutsideClones, cloneIn } from "./checkout_mark.ts";
 
 /** The flags of all commands that read compose files. */
@@ -64,10 +66,10 @@ export interface FoundFiles extends BaseFolders {
  * Reads the compose files and the env files. Unless env files are named, `.env` is read in up to
  * two folders: where the search for compose files begins, because it can set `COMPOSE_FILE`, and in
  * the project's folder.
- * @throws FleetError invalid
+ * @throws FleetError invalid; not-found in the folder of a removed clone
  */
 export async function findCompose(context: FileContext, flags: ComposeFlags): Promise<FoundFiles> {
-  const { env } = context;
+  const { env, client } = context;
   const { project } = flags;
   const home = env.variable("HOME") ?? "/root";
   const here = { folder: env.cwd(), home };
@@ -93,7 +95,11 @@ export async function findCompose(context: FileContext, flags: ComposeFlags): Pr
   if (readsDotEnv) await variables.readDotEnv(folder);
   const clone = await cloneIn(env, folder);
   if (clone === undefined) await checkOutsideClones(env, folder);
-  else variables.fixProjectName(clone);
+  else {
+    // A build or a pull would otherwise reach the original's tags, and `down` a new app of that name.
+    if (client && !await isClone(client, clone)) throw removedClone(clone);
+    variables.fixProjectName(clone);
+  }
   return { texts, folder, home, variables, lookup: variables.lookup };
 }
 
