@@ -169,6 +169,12 @@ Deno.test("a clone's address has the original's login, also one that no file nam
   ]);
 });
 
+Deno.test("a clone's address is not a port that its original keeps to its own machine", async () => {
+  await using world = await cloned(app('ports: ["127.0.0.1:81:81", "8080:8080"]'));
+  await world.fleet("up -d", TRIAL);
+  assert.match(addressOfClone(world.store, "trial")!, /^http:\/\/10\.0\.0\.1:/);
+});
+
 Deno.test("a clone of an app with only ports gets free ones, closed to the internet", async () => {
   await using world = await cloned(app('ports: ["80:8080", "10.0.0.1:9000:9000"]'));
   await world.fleet("up -d", TRIAL);

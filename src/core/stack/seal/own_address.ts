@@ -168,5 +168,7 @@ export function addressOfClone(view: View, name: string): string | undefined {
     (Endpoint?.Ports ?? []).filter(({ PublishedPort }) => PublishedPort)
       .map((port) => portUrl(portAddresses(Spec)(port)?.[0] ?? host, port))
   );
-  return addresses.find((address) => address.startsWith("http")) ?? addresses[0];
+  const pages = addresses.filter((address) => address.startsWith("http"));
+  // A port at the loopback address is often a database's.
+  return pages.find((address) => !address.includes(LOOPBACK)) ?? pages[0] ?? addresses[0];
 }
