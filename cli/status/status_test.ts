@@ -47,6 +47,12 @@ To keep an app ready on another machine: fleet stack standby shop
   assert.deepEqual(JSON.parse((await status(STATUS, ["--json"])).out), STATUS);
 });
 
+Deno.test("status advises no standby for a clone", async () => {
+  const Clone = { Of: "live", At, IsOpen: false };
+  const { out } = await status({ ...STATUS, Apps: [{ ...SHOP, Clone }] });
+  assert.doesNotMatch(out, /fleet stack standby/);
+});
+
 Deno.test("the JSON says why a standby is prevented", async () => {
   const Standby = { State: "prevented", Reasons: [{ Kind: "old-node", Node: "h2" }] } as const;
   const { out } = await status({ ...STATUS, Apps: [{ ...SHOP, Standby }] }, ["--json"]);

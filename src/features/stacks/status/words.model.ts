@@ -197,7 +197,9 @@ export function adviceOf({ Apps, Machines }: Pick<ClusterStatus, "Apps" | "Machi
     const command = `fleet promote ${workers.map(({ Name }) => Name).join(" ")}`;
     advice.push({ aim: "To outlive the only manager", command });
   }
-  const uncopied = Apps.find((app) => app.Kind === "stack" && staysDownFor(app, "no-copy"));
+  const uncopied = Apps.find((app) =>
+    app.Kind === "stack" && !app.Clone && staysDownFor(app, "no-copy")
+  );
   if (uncopied) {
     const command = `fleet stack standby ${uncopied.Name}`;
     advice.push({ aim: "To keep an app ready on another machine", command });
