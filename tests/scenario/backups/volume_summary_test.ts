@@ -1,6 +1,7 @@
 /** What the managers say about the backups of one volume of an app. */
 import assert from "node:assert/strict";
 import type { ListedVolume } from "@/src/features/volumes/inventory/volume_list.model.ts";
+import { describeDataLeftBehind } from "@/src/features/volumes/listing/left_behind.model.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import { WHOLE_ANSWER_HEADER } from "@/src/model/whole_answer.ts";
 import { SHOP, stackDataWorld } from "../volumes/stack_data_world.ts";
@@ -81,4 +82,32 @@ Deno.test("empty data keeps its app's backup when its record begins anew", async
   });
   world.place("shop_media", { "shop_app.1": "node2" });
   assert.deepEqual(await backupTimes(world), before);
+});
+
+const takeDown = (world: World) =>
+  world.write((tx) => {
+    for (const { ID } of [...tx.all("service")]) tx.remove("service", ID);
+    for (const { ID } of [...tx.all("task")]) tx.remove("task", ID);
+  });
+
+Deno.test("the removal of a node names the app that is taken down and has data there", async () => {
+  using world = await stackDataWorld();
+  const leftBehind = async () => {
+    const { Volumes } = await world.ask("/fleet/volumes?brief=1", undefined, undefined, WHOLE);
+    return describeDataLeftBehind(Volumes, "node3", { parting: "remove", nowMs: 0 }).join();
+  };
+  takeDown(world);
+  assert.match(await leftBehind(), /shop_db stays on h3: shop is taken down, and needs it/);
+  world.write((tx) => tx.remove("stack", "shop"));
+  assert.match(await leftBehind(), /shop_db stays on h3: no service needs it/);
+});
+
+Deno.test("an app that is taken down keeps its last backup in the status", async () => {
+  using world = await stackDataWorld();
+  await world.ask(`${SHOP}/backup`, {});
+  const { Apps: [{ Backup }] } = await world.ask("/fleet/status");
+  takeDown(world);
+  const { TakenDownBackups } = await world.ask("/fleet/status");
+  assert.equal(Backup.Kind, "whole");
+  assert.deepEqual(TakenDownBackups, [{ Name: "shop", Backup }]);
 });

@@ -19,6 +19,8 @@ export interface ClusterStatus {
   readonly TakenDown: readonly string[];
   /** Those of them that were taken down within the last day. */
   readonly JustTakenDown?: readonly string[];
+  /** The last backup of each stack in `TakenDown`. */
+  readonly TakenDownBackups?: readonly Pick<AppStatus, "Name" | "Backup">[];
   /** Names a machine with another version of fleet, and says what waits for it. */
   readonly UnfinishedUpgrade?: string;
 }

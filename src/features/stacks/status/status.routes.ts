@@ -19,6 +19,7 @@ function ownStatus(view: View, person: Person | undefined, status: Status): Stat
     Apps: withoutHiddenNames(apps, { view, person }).map(withoutHiddenStep),
     TakenDown: status.TakenDown.filter((stack) => seesStack(person, stack)),
     JustTakenDown: (status.JustTakenDown ?? []).filter((stack) => seesStack(person, stack)),
+    TakenDownBackups: (status.TakenDownBackups ?? []).filter(({ Name }) => seesStack(person, Name)),
   };
 }
 

@@ -28,6 +28,8 @@ export interface ListedVolume {
   readonly Slots?: readonly string[];
   /** For a folder: the slots whose data it is, also those of removed services. */
   readonly UsedBy?: readonly string[];
+  /** The stack that is taken down, and starts on this data again. */
+  readonly TakenDownStack?: string;
   /** The `Slots` that never start without this data. */
   readonly Staying?: readonly string[];
   /** The `Slots` of stopped services. */

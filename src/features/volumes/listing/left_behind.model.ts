@@ -79,8 +79,12 @@ export function describeDataLeftBehind(
 const lineOf = (row: ListedVolume, consequence: string): string =>
   `${titleOf(row)} stays on ${row.Node}: ${consequence}`;
 
-/** Names the tasks that use data which no replica needs. */
-function usersText({ Name, Tasks }: ListedVolume, rows: readonly ListedVolume[]): string {
+/** Names the app or the tasks that use data which no replica needs. */
+function usersText(
+  { Name, Tasks, TakenDownStack }: ListedVolume,
+  rows: readonly ListedVolume[],
+): string {
+  if (TakenDownStack) return `${TakenDownStack} is taken down, and needs it at its next start`;
   // A lost node still has its task after the slot has failed over to a copy.
   const users = Tasks
     .filter((slot) => !rows.some((row) => row.Name === Name && row.Slots?.includes(slot)));

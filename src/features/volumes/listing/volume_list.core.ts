@@ -17,6 +17,9 @@ import { dataOutlook } from "../standby/core/data_outlook.ts";
 import { slotsInNeed } from "@/src/core/data/location/slots_in_need.ts";
 import type { Volume, VolumePlace } from "@/src/model/data/volume.ts";
 import { tasksWith } from "../inventory/core/volume_users.ts";
+import { servicesOf } from "../inventory/core/stack_data.ts";
+import { currentUses } from "@/src/core/data/location/current_data.ts";
+import { storedStack } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import { backupLookups } from "../inventory/core/backup_lookups.ts";
 
 /** Lists the volumes. A volume has one row for each node that holds data for it. */
@@ -92,6 +95,7 @@ function placeFields(
   const backup = goodBackupAt(volume, place);
   const stack = place.Users?.find(({ Stack }) => Stack)?.Stack;
   const BackupAt = backup?.At ?? backupLookups(view)?.unrecordedAt(view, stack, { volume, place });
+  const TakenDownStack = Slots.length === 0 && takenDownUser(view, volume, place);
   return {
     ...(BackupAt && { BackupAt }),
     ...(backup && backupLookups(view)?.checkOf(view, name, backup)),
@@ -103,6 +107,7 @@ function placeFields(
     ...(place.Other && !place.Unmounted ? { Replaced: true } : {}),
     ...(node ? {} : { Removed: true }),
     Slots,
+    ...(TakenDownStack && { TakenDownStack }),
     ...(isFolder(name) ? { UsedBy: slotsWithDataOn(volume, place.NodeID).sort() } : {}),
     // These fields say what each slot would do without the node.
     ...dataOutlook(view, name, Slots, set),
@@ -116,6 +121,12 @@ function placeFields(
       : {}),
     ...(Note === undefined ? {} : { Note }),
   };
+}
+
+function takenDownUser(view: View, volume: Volume, place: VolumePlace): string | undefined {
+  return currentUses(view, volume, place.NodeID)
+    .flatMap(({ Stack }) => Stack ?? [])
+    .find((stack) => storedStack(view, stack) && servicesOf(view, stack).length === 0);
 }
 
 function copiesOf(view: View, { Copies = [] }: Volume, place: VolumePlace): ListedVolume["Copies"] {

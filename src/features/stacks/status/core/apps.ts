@@ -1,4 +1,5 @@
 /** Groups the cluster's services, tasks and data by app. */
+import { currentUses } from "@/src/core/data/location/current_data.ts";
 import { slotsWithDataOn } from "@/src/core/data/location/places.ts";
 import { dataOf, STACK_LABEL, taskOfSlot } from "@/src/core/data/location/task_data.ts";
 import { isGone, isLive } from "@/src/core/orchestrator/slots.ts";
@@ -50,6 +51,16 @@ export function listApps(view: View): App[] {
   });
 }
 
+/** A stack without services, with the data that it has left. */
+export function takenDownApp(view: View, name: string): App {
+  const hasUsed = ({ volume, place }: AppData) =>
+    currentUses(view, volume, place.NodeID).some(({ Stack }) => Stack === name);
+  const data = [...view.all("volume")]
+    .flatMap((volume) => localPlaces(volume).map((place) => ({ volume, place })))
+    .filter(hasUsed);
+  return { name, kind: "stack", services: [], tasks: [], data };
+}
+
 export const serviceName = ({ ID, Spec }: Service): string => Spec.Name ?? ID;
 
 const stackOf = ({ Spec }: Service): string | undefined => Spec.Labels?.[STACK_LABEL] || undefined;
@@ -60,12 +71,15 @@ function placedTasks(view: View, service: Service): Task[] {
   );
 }
 
+/** Data on network storage outlives the node, and `Dismissed` data was given up. */
+const localPlaces = ({ Places }: Volume): VolumePlace[] =>
+  Places.filter(({ Shared, Dismissed }) => !Shared && !Dismissed);
+
 /** By the service's id. It reads each volume once, however many apps there are. */
 function dataByService(view: View): Map<string, AppData[]> {
   const found = new Map<string, AppData[]>();
   for (const volume of view.all("volume")) {
-    // Data on network storage outlives the node, and `Dismissed` data was given up.
-    for (const place of volume.Places.filter(({ Shared, Dismissed }) => !Shared && !Dismissed)) {
+    for (const place of localPlaces(volume)) {
       for (const serviceId of writersOf(view, volume, place)) {
         found.set(serviceId, [...found.get(serviceId) ?? [], { volume, place }]);
       }

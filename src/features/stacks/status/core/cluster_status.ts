@@ -21,7 +21,7 @@ import type { View } from "@/src/model/view.ts";
 import { appAddress } from "@/src/features/floating/model/app_address.ts";
 import { stackNames, takenDownMs } from "../../versions/model/stack_lookups.ts";
 import type { AppHome, AppStatus, ClusterStatus, MachineStatus } from "../app_status.model.ts";
-import { type App, listApps } from "./apps.ts";
+import { type App, listApps, takenDownApp } from "./apps.ts";
 import { crowdingIn } from "./crowding.ts";
 import { outlooksOf } from "./outlooks.ts";
 import { backupOfApp, hasUnprotectedData, proofOfApp } from "./protection.ts";
@@ -90,6 +90,10 @@ export function clusterStatus(
     Apps,
     TakenDown,
     JustTakenDown,
+    TakenDownBackups: TakenDown.map((Name) => ({
+      Name,
+      Backup: backupOfApp(view, takenDownApp(view, Name)),
+    })),
     ...(unfinished && { UnfinishedUpgrade: `${unfinished.Subject}: ${unfinished.Sentence}` }),
   };
 }
