@@ -14,7 +14,6 @@ import { hasOutage, isAboutApp, STATE_WORDS } from "@/src/model/app_words.ts";
 import type { AppState, AppVerdict } from "@/src/model/app_verdict.ts";
 import type { Problem, ProblemList } from "@/src/model/problem.ts";
 import { PROXY_NAME } from "@/src/model/domains/proxy_folder.ts";
-import { ago } from "./format.ts";
 import { isStuck, jobsOf, leadingJob, onlyReads } from "./jobs.ts";
 import type { StackRow } from "./stack_rows.ts";
 import { jobState, ROLLING_BACK, type State, state, UPDATING, WARNING } from "./states.ts";
@@ -167,29 +166,6 @@ export function findingsState(all: readonly Finding[]): State {
   return unchecked.length > 0
     ? state("idle", `started, ${share(unchecked)}without a health check`)
     : state("ok", "works");
-}
-
-/** An app is only as safe as the volume with the oldest backup, of those that are not left out. */
-export function backupState(
-  all: readonly ListedVolume[],
-  now: number,
-  problems: readonly Problem[] = [],
-): State {
-  if (all.length === 0) return state("idle", "no volumes");
-  const volumes = all.filter(({ LeftOut, BackupProblem }) => !LeftOut || BackupProblem);
-  const times = volumes.flatMap(({ BackupAt }) => BackupAt ? Date.parse(BackupAt) : []);
-  const share = times.length < volumes.length
-    ? `, ${times.length} of ${volumes.length} volumes`
-    : "";
-  const age = times.length === 0 ? "never" : `${ago(Math.min(...times), now)} ago${share}`;
-  if (volumes.some(({ BackupCheck }) => BackupCheck?.Damaged)) {
-    return state("bad", `${age}; damaged`);
-  }
-  const hasFailed = problems.some(({ Kind }) => Kind === "stack-backup");
-  if (hasFailed || volumes.some(({ BackupProblem }) => BackupProblem)) {
-    return state("bad", `${age}; failed or overdue`);
-  }
-  return state(share ? "busy" : "ok", age);
 }
 
 export const withoutScheme = (url: string): string => url.replace(/^https?:\/\//, "");

@@ -4,7 +4,6 @@ import {
   answeringNodes,
   appAddresses,
   appState,
-  backupState,
   findingsState,
   rests,
   stateWithoutServices,
@@ -13,8 +12,6 @@ import {
 import type { ClosedPorts } from "@/src/model/ports/public_ports.ts";
 import { type State, state } from "./states.ts";
 import type { AppState, AppVerdict } from "@/src/model/app_verdict.ts";
-
-const volume = { Name: "v", Node: "h1", NodeID: "n", Available: true, Tasks: [], Copies: [] };
 
 const judged = (State: AppState, more: Partial<AppVerdict> = {}): State =>
   appState({ Name: "shop", Kind: "stack", State, Problems: [], ...more });
@@ -59,14 +56,6 @@ Deno.test("a job names an app's state, and hides only the failure that it mends"
     const { tone, label } = withJobs(before, jobs as ListedJob[]);
     assert.equal(`${tone} ${label}`, expected);
   }
-});
-
-Deno.test("a new backup of one volume hides no old, missing or failed backup of another", () => {
-  const at = (hour: number) => ({ ...volume, BackupAt: `2026-01-01T0${hour}:00:00Z` });
-  const now = Date.parse(at(9).BackupAt);
-  assert.deepEqual(backupState([at(7), at(1)], now), state("ok", "8 h ago"));
-  assert.deepEqual(backupState([at(7), volume], now), state("busy", "2 h ago, 1 of 2 volumes"));
-  assert.equal(backupState([at(7), { ...at(7), BackupProblem: "full" }], now).tone, "bad");
 });
 
 Deno.test("a card says that a deployment works only if all its services do", () => {

@@ -129,7 +129,12 @@ function Shell() {
           setMenuOpen(!isMenuOpen)}
       />
       <Menu current={current} isOpen={isMenuOpen} onChosen={() => setMenuOpen(false)} />
-      <main id="main" tabIndex={-1}>
+      <main
+        id="main"
+        tabIndex={-1}
+        data-page={page}
+        data-leaderless={store.lacksLeader || undefined}
+      >
         <Banner />
         <Tabs page={page} />
         {content(route, problems, stacks)}

@@ -77,6 +77,11 @@ export class Store {
   #stopped = false;
   #ahead: Promise<Snapshot> | undefined;
 
+  /** Whether the manager says that the cluster has no leader, and so refuses every change. */
+  get lacksLeader(): boolean {
+    return this.link.kind === "live" && this.cluster?.quorum === false;
+  }
+
   /** All rows of a table, sorted by name. */
   list<T extends RowTable>(table: T): readonly Rows[T][] {
     const known = this.#lists[table] as readonly Rows[T][] | undefined;

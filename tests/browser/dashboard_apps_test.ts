@@ -275,6 +275,17 @@ Deno.test("the dashboard shows apps truthfully, at every width", async (t) => {
       assert.equal(notes().Spec.TaskTemplate?.ContainerSpec?.Image, "notes:1");
     });
 
+    await t.step("a stop and a start leave no difference from the file", async () => {
+      for (const action of ["Stop", "Start"]) {
+        await page.click(`a[aria-label='${action} notes']`);
+        await confirm();
+        await closed();
+      }
+      await page.reload();
+      await see("tr:has-text('5 (now)')");
+      assert.equal(await page.locator("[data-differences]").count(), 0);
+    });
+
     await t.step("a stack says that it differs from its file, and so does the plan", async () => {
       const before = notes();
       const { ID, Version, Spec } = before;
@@ -320,7 +331,8 @@ Deno.test("the dashboard shows apps truthfully, at every width", async (t) => {
         await see("[data-app=metrics]:has-text('on 3 machines')");
         // Only its missing backup is red, as in `fleet status`.
         await see(`${long} dt:text('Last backup') + dd .tone-bad:has-text('never')`);
-        assert.equal(await page.locator(".tone-bad").count(), 1);
+        await see(".figure .tone-bad:has-text('1 to back up')");
+        assert.equal(await page.locator(".tone-bad").count(), 2);
       },
     );
 

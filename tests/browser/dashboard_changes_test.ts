@@ -88,6 +88,21 @@ Deno.test("the dashboard can change stacks, services, nodes, secrets, networks a
       assert.equal(container("shop_cache")?.Image, "redis:7");
     });
 
+    await t.step("a plan shows the change in the middle of a long command", async () => {
+      const words = "--verbose ".repeat(20);
+      const file = (port: string) =>
+        `services: {web: {image: ghost, command: "serve ${words}--port=${port} ${words}"}}`;
+      await world.send("POST", "/fleet/stacks/long/deploy", { File: file("1111") });
+      await openPage(page, world, "#/stack/long/edit");
+      await page.waitForSelector(".cm-line:has-text('1111')");
+      await page.fill(".cm-content", file("2222"));
+      await page.waitForSelector("[data-plan]:has-text('command: (hidden)')");
+      await page.check("text=Show the values");
+      await page.waitForSelector("[data-plan]:has-text('port=1111'):has-text('port=2222')");
+      await page.click("a:text-is('Cancel')");
+      await world.send("DELETE", "/fleet/stacks/long", undefined);
+    });
+
     await t.step("a compose file is uploaded, and its stack removed", async () => {
       await openPage(page, world, "#/stacks/new");
       await page.uncheck("text=Follow Docker Compose");
@@ -154,7 +169,7 @@ Deno.test("the dashboard can change stacks, services, nodes, secrets, networks a
       await page.fill("dialog input >> nth=3", "");
       await confirm(page);
       assert.equal(service("shop_web")?.Spec.Labels?.["team"], "web");
-      const servicePage = new URL(page.url()).hash;
+      const servicePage = `#/service/${service("shop_web")!.ID}`;
       await openPage(page, world, "#/topology?filter=label:team=web");
       await page.waitForSelector(".columns :text('shop_web')");
       assert.doesNotMatch(await page.innerText(".columns"), /shop_cache/);

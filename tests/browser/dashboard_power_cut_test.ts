@@ -86,12 +86,16 @@ Deno.test("the page follows a power cut of its manager, and brings the app home"
       await confirm("Dismiss");
       await see("tr:has-text('shop') .badge:text-is('Running')");
 
-      await powerOn(h1);
       await open("#/");
+      // The old data on h1 does not count.
+      await see(".figure:has-text('Apps with data'):has-text('1 to back up')");
+
+      await powerOn(h1);
       await see("[data-app=shop] >> text=Bring home…");
       await shoot("back");
       await page.click("[data-app=shop] >> text=Bring home…");
       await see("dialog .plan:has-text('h1')");
+      await see("dialog :text('becomes the home of shop')");
       await confirm("Move");
       await until(
         "the app runs at home",

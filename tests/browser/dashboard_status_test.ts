@@ -88,6 +88,52 @@ Deno.test("the dashboard shows each app's outlook, and switches its standby", as
       assert.equal(world.store.get("stack", "shop")!.Standby, undefined);
     });
 
+    await t.step("the overview and the Data page have the backups of fleet status", async () => {
+      world.write((tx) => {
+        const volume = tx.get("volume", "photos_data")!;
+        const GoodBackup = volume.LastBackup!;
+        const LastBackup = { ...GoodBackup, Problem: "the disk is full" };
+        tx.update("volume", { ...volume, GoodBackup, LastBackup });
+      });
+      for (const hash of ["#/volumes", "#/"]) {
+        await openLoaded(page, world, hash);
+        await page.waitForSelector("[data-app=photos] .tone-busy:has-text('2 h ago, fails')");
+      }
+      await page.waitForSelector(".figure:has-text('Apps with data'):has-text('1 to back up')");
+    });
+
+    await t.step("the times in the managers' sentences are local", async () => {
+      world.write((tx) => {
+        const CopyProblem = "h2 is full since 2026-03-01 14:05 UTC";
+        tx.update("volume", { ...tx.get("volume", "photos_data")!, CopyProblem });
+      });
+      const { page } = await newPage(await browser.newContext({ timezoneId: "Asia/Tokyo" }));
+      await page.goto(world.link());
+      await page.waitForSelector("[data-link=live]");
+      for (const hash of ["#/volumes", "#/stack/photos"]) {
+        await openLoaded(page, world, hash);
+        await page.waitForSelector("text=full since 2026-03-01 23:05");
+        assert.doesNotMatch(await page.innerText("main"), /\d UTC/);
+      }
+      await page.close();
+    });
+
+    await t.step("without a leader, only the buttons that show something remain", async () => {
+      world.leader.id = "";
+      await page.waitForSelector(".health :text('No leader')");
+      for (const hash of ["#/", "#/stack/photos", "#/volumes", "#/node/node1"]) {
+        await openLoaded(page, world, hash);
+        const labels = await page.locator("main :is(button, .button):visible").allInnerTexts();
+        const shows = /^(Logs|Details|What helps|Whole history)$/;
+        assert.deepEqual(labels.filter((label) => !shows.test(label)), [], hash);
+      }
+      await openLoaded(page, world, "#/");
+      await page.waitForSelector("[data-app=photos] a:has-text('Logs')");
+      await shoot("no-leader");
+      world.leader.id = "node1";
+      await page.waitForSelector("[data-app=photos] a:has-text('Restart…')");
+    });
+
     await t.step("a viewer sees the standby, and has no switch", async () => {
       const { page } = await newPage(await browser.newContext());
       await page.goto(world.link("read-only"));

@@ -281,6 +281,7 @@ function Move({ status: { Name: name, Data, Home }, onClose, target }: Props & {
         </select>
       </label>
       {shown}
+      {plan?.Project && <p>This machine becomes the home of {name}.</p>}
     </Dialog>
   );
 }

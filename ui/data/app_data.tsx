@@ -1,7 +1,9 @@
 /** An app's card on the page of all data: its backups, and below them its volumes. */
 import { unaccepted, uncoveredText } from "@/src/features/backups/save/uncovered.model.ts";
+import type { ClusterStatus } from "@/src/features/stacks/status/app_status.model.ts";
+import { backupWords } from "@/src/features/stacks/status/words.model.ts";
 import { isOperator, mayDeploy } from "../api.ts";
-import { backupState } from "../apps.ts";
+import type { App } from "../apps.ts";
 import { volumesCheckState } from "../backups/check_state.ts";
 import { span } from "../format.ts";
 import { JobLines } from "../parts/app_facts.tsx";
@@ -10,8 +12,15 @@ import { store } from "../store.ts";
 import type { AppData } from "./by_app.ts";
 import { Folds } from "./folds.tsx";
 
-export function AppDataCard({ data, isOpen }: { data: AppData; isOpen: boolean }) {
-  const { app: { name, path, problems, jobs }, status, used } = data;
+interface Props {
+  readonly data: AppData;
+  /** Undefined until it is loaded. */
+  readonly cluster: ClusterStatus | undefined;
+  readonly isOpen: boolean;
+}
+
+export function AppDataCard({ data, cluster, isOpen }: Props) {
+  const { app: { name, path, jobs }, status, used } = data;
   const lacked = unaccepted(status?.Uncovered ?? []);
   const actions = [
     ["backup", "Back up", mayDeploy(name)],
@@ -45,7 +54,7 @@ export function AppDataCard({ data, isOpen }: { data: AppData; isOpen: boolean }
       {status?.IsClone ? <p class="soft">A clone has no backups.</p> : (
         <Facts
           rows={{
-            "Last backup": <Dot {...backupState(used, Date.now(), problems)} />,
+            "Last backup": cluster ? <LastBackup app={data.app} cluster={cluster} /> : "…",
             Checked: <Dot {...volumesCheckState(used)} />,
             "Next backup": nextBackup(data),
           }}
@@ -56,6 +65,19 @@ export function AppDataCard({ data, isOpen }: { data: AppData; isOpen: boolean }
       <Folds of={data} owner={name} isOpen={isOpen || !status} isClone={status?.IsClone} />
     </section>
   );
+}
+
+/** In the words of `fleet status`. */
+function LastBackup({ app, cluster }: { app: App; cluster: ClusterStatus }) {
+  const kind = app.path.split("/")[0];
+  const candidates = [
+    ...cluster.Apps.filter(({ Kind }) => Kind === kind),
+    ...cluster.TakenDownBackups ?? [],
+  ];
+  const found = candidates.find(({ Name }) => Name === app.name);
+  if (!found) return null;
+  const { tone, text } = backupWords(found.Backup, Date.parse(cluster.At));
+  return <Dot tone={tone} label={text} />;
 }
 
 function nextBackup({ app, schedules, lacksSchedule }: AppData): string {

@@ -3,7 +3,7 @@ import type { ListedVolume } from "@/src/features/volumes/inventory/volume_list.
 import { shellWord } from "@/src/base/shell_words.ts";
 import { isOperator } from "../api.ts";
 import { backupsPage, DATA_PAGE } from "../backups/paths.ts";
-import { ago, bytes, counted, dateTime } from "../format.ts";
+import { ago, bytes, counted, dateTime, inLocalTime } from "../format.ts";
 import { showPage } from "../hooks.ts";
 import { Bar, Name, Table } from "../parts/basics.tsx";
 import type { DataGroup, KeptSet } from "./by_app.ts";
@@ -119,7 +119,7 @@ function VolumeState({ volume }: { volume: ListedVolume }) {
     .map((slot) => Tasks.includes(slot) ? slot : `${slot} (not running)`).join(", ");
   return (
     <>
-      {trouble && <div class="wrong">{trouble}</div>}
+      {trouble && <div class="wrong">{inLocalTime(trouble)}</div>}
       <span class="soft">
         <Name of={users ? `used by ${users}` : "not in use"} />
       </span>
@@ -171,7 +171,7 @@ function KeptRow({ part }: { part: KeptTree }) {
         <KeptUntil tree={part} />
       </td>
       <td class="reason">
-        {keptText(part)}
+        {inLocalTime(keptText(part))}
         {!part.CanComeBack && part.Reason !== "unfinished" && (
           <div>
             To get the files:{" "}

@@ -79,7 +79,9 @@ export function RecentHistory({ app }: { app: string }) {
     <section class="card" data-history>
       <div class="page-head">
         <h2>What happened</h2>
-        <a class="button" href={`#/history?app=${encodeURIComponent(app)}`}>Whole history</a>
+        <a class="button" data-shows href={`#/history?app=${encodeURIComponent(app)}`}>
+          Whole history
+        </a>
       </div>
       <WhenLoaded of={loaded} rows={2}>
         {(entries) =>

@@ -78,7 +78,7 @@ export function NodeChange({ action, ...props }: Props & { readonly action: Node
           onClose={onClose}
           onConfirm={() => set({ Role: "worker" })}
         >
-          <p class="plan">{survival(managers - 1)} Its tasks go on.</p>
+          {managers > 1 && <p class="plan">{survival(managers - 1)} Its tasks go on.</p>}
         </Dialog>
       );
     case "labels":

@@ -1,4 +1,5 @@
 import { Bell, Boxes, Database, GitBranch, type IconNode, Layers, Plus, Server } from "lucide";
+import { backupWords } from "@/src/features/stacks/status/words.model.ts";
 import { isOperator, mayDeploy, mayMaintain } from "../api.ts";
 import { type App, byUrgency, whereabouts } from "../apps.ts";
 import { counted } from "../format.ts";
@@ -19,7 +20,7 @@ const MAX_ADDRESSES = 3;
 
 /** The first page: what is wrong, and the person's apps, with the failing ones first. */
 export function Overview() {
-  const { apps, knowsData } = useApps();
+  const apps = useApps();
   const active = byUrgency(apps.filter(({ isResting }) => !isResting));
   const deploy = mayDeploy() && (
     <a class="button primary" href="#/stacks/new">
@@ -32,7 +33,7 @@ export function Overview() {
         <h1>Overview</h1>
         {apps.length > 0 && deploy}
       </div>
-      {apps.length > 0 && <Figures apps={apps} knowsData={knowsData} />}
+      {apps.length > 0 && <Figures apps={apps} />}
       <NeedsAttention>
         <h2 class="hidden-text">Apps</h2>
         {apps.length === 0 && (
@@ -142,7 +143,7 @@ function RestingApps({ apps, isOpen }: { apps: readonly App[]; isOpen: boolean }
   );
 }
 
-function Figures({ apps, knowsData }: { apps: readonly App[]; knowsData: boolean }) {
+function Figures({ apps }: { apps: readonly App[] }) {
   const [problems, jobs] = [useProblems(), useJobs()];
   const services = store.list("service").map((one) =>
     serviceState(one, store.count(one.id), problems, jobsOf(jobs, one.stack))
@@ -150,11 +151,10 @@ function Figures({ apps, knowsData }: { apps: readonly App[]; knowsData: boolean
   const nodes = store.list("node").map((node) =>
     nodeState(node, store.cluster?.silent.includes(node.id))
   );
-  const backups = [...new Set(apps.flatMap(({ volumes }) => volumes))].filter(({ LeftOut }) =>
-    !LeftOut
-  ).map((
-    { BackupAt, BackupProblem, BackupCheck },
-  ) => state(BackupProblem || BackupCheck?.Damaged ? "bad" : BackupAt ? "ok" : "busy", ""));
+  const statuses = apps.flatMap(({ status }) => status ?? []);
+  const backups = statuses
+    .map(({ app, cluster }) => state(backupWords(app.Backup, Date.parse(cluster.At)).tone, ""))
+    .filter(({ tone }) => tone !== "idle");
   return (
     <div class="figures">
       <Figure
@@ -179,10 +179,10 @@ function Figures({ apps, knowsData }: { apps: readonly App[]; knowsData: boolean
         words={["ready", "not reachable"]}
       />
       <Figure
-        name="Volumes"
+        name="Apps with data"
         page="volumes"
         icon={Database}
-        states={knowsData ? backups : undefined}
+        states={statuses.length > 0 ? backups : undefined}
         words={["backed up", "to back up"]}
       />
     </div>

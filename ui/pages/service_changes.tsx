@@ -277,7 +277,7 @@ function Change(props: Props) {
   const replaces = replacesTasks(full.Spec, next);
   const image = next.TaskTemplate?.ContainerSpec?.Image;
   const isNewImage = image !== full.Spec.TaskTemplate?.ContainerSpec?.Image;
-  const stack = useApps().apps.find(({ path }) => path === `stack/${service.stack}`);
+  const stack = useApps().find(({ path }) => path === `stack/${service.stack}`);
   const file = stack?.volumes[0] && !stack.kept?.Repo && mayDeploy(stack.name) &&
     currentFile(stack);
   const [wantsSafe, setWantsSafe] = useState(true);

@@ -1,5 +1,6 @@
 import { useState } from "preact/hooks";
 import { send } from "../api.ts";
+import { inLocalTime } from "../format.ts";
 import { Failure, forgetFile, Skeleton, unreadable } from "../parts/basics.tsx";
 import { currentFile, runsUnderCompose, type StackRow, useStacks } from "../stack_rows.ts";
 import { originText } from "@/src/features/stacks/images/model/image_behind.ts";
@@ -79,7 +80,7 @@ function useEditor(stack: string | undefined, version: string) {
   const isPreselected = preselectsCompose(row, version);
   const rules = useRules(text, { isPreselected, onChange: files.type });
   const choices = useChoices();
-  const { prune, isOffered, setOffered, Safe } = choices;
+  const { prune, isOffered, setOffered, Safe, ShowValues } = choices;
   const [error, setError] = useState("");
   const [isBusy, setBusy] = useState(false);
   const [mirror, setMirror] = useState<Mirror>();
@@ -95,8 +96,8 @@ function useEditor(stack: string | undefined, version: string) {
   const canPlan = NAME.test(name) && text?.trim() && rules.file && project;
   const differences = row?.kept?.Differences.join();
   const plan = usePlan(
-    { name, body: canPlan ? body : undefined, isOffered, setOffered, setError },
-    [name, rules.file, project, prune, isOffered, Safe, newest?.Version, differences],
+    { name, body: canPlan ? { ...body, ShowValues } : undefined, isOffered, setOffered, setError },
+    [name, rules.file, project, prune, isOffered, Safe, ShowValues, newest?.Version, differences],
   );
   const deploy = async () => {
     setBusy(true);
@@ -149,7 +150,19 @@ function useChoices() {
   /** Whether the last plan has offered a safe update. An error leaves the choice on the page. */
   const [isOffered, setOffered] = useState(false);
   const [Safe, setSafe] = useState(true);
-  return { prune, setPrune, givenUp, setGivenUp, isOffered, setOffered, Safe, setSafe };
+  const [ShowValues, setShowValues] = useState(false);
+  return {
+    prune,
+    setPrune,
+    givenUp,
+    setGivenUp,
+    isOffered,
+    setOffered,
+    Safe,
+    setSafe,
+    ShowValues,
+    setShowValues,
+  };
 }
 
 /** An app that exists keeps its rules, also if a whole file is pasted over its text. */
@@ -284,6 +297,13 @@ function Choices({ editor }: { editor: Editor }) {
         onChange={setPrune}
       />
       {rules.box}
+      {editor.row && (
+        <Check
+          label="Show the values of commands and variables in the plan"
+          value={editor.ShowValues}
+          onChange={editor.setShowValues}
+        />
+      )}
     </>
   );
 }
@@ -294,7 +314,7 @@ function Changes({ plan: { Lines: lines, Notes: notes, Missing: missing } }: { p
       {missing.map((sentence) => <Failure key={sentence} message={sentence} />)}
       {notes.length > 0 && (
         <div class="banner" role="group" aria-label="Warnings">
-          {notes.map((note) => <div key={note}>Warning: {note}</div>)}
+          {notes.map((note) => <div key={note}>Warning: {inLocalTime(note)}</div>)}
         </div>
       )}
       <pre class="plan" data-plan>

@@ -35,7 +35,7 @@ import { store } from "../store.ts";
  * prop.
  */
 export function Stacks({ asked, name }: { asked: string; name: string }) {
-  const { apps } = useApps();
+  const apps = useApps();
   const usage = useUsage();
   if (asked === "new" && mayDeploy()) return <StackEditor key="new" />;
 
@@ -99,7 +99,7 @@ export function Stacks({ asked, name }: { asked: string; name: string }) {
 export function Stack(
   { name, asked, version }: { name: string; asked: string; version: string },
 ) {
-  const { apps } = useApps();
+  const apps = useApps();
   const usage = useUsage();
   const stack = apps.find(({ path }) => path === `stack/${name}`);
   const update = useUpdateStatus(name);

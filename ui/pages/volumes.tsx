@@ -9,9 +9,11 @@ import { AppDataCard } from "../data/app_data.tsx";
 import { type ClusterData, dataByApp, schedulesText } from "../data/by_app.ts";
 import { Folds } from "../data/folds.tsx";
 import { Copies, Move, Remove } from "../data/volume_changes.tsx";
+import { inLocalTime } from "../format.ts";
 import { backTo, showPage, useLoaded } from "../hooks.ts";
 import { useJobs } from "../jobs.ts";
 import type { Loaded } from "../loading.ts";
+import { useStatus } from "../parts/app_status.tsx";
 import { Problems } from "../parts/attention.tsx";
 import { Empty, Failure, WhenLoaded } from "../parts/basics.tsx";
 import { useProblemList, useProblems } from "../problems.ts";
@@ -86,6 +88,7 @@ function Overview(props: Props) {
 
 function ByApp({ data, asked, node, name }: Props & { data: ClusterData & Measured }) {
   const problems = useProblems();
+  const cluster = useStatus();
   const apps = listApps(store, useStacks(), useProblemList(), data.Volumes, useJobs());
   const { ofApps, rest } = dataByApp(apps, data);
   // Each app's card names the data that its backups lack.
@@ -101,9 +104,11 @@ function ByApp({ data, asked, node, name }: Props & { data: ClusterData & Measur
     <>
       <Problems of={ofBackups} />
       {isOperator() && <BackupPlace schedules={schedulesText(ofApps)} />}
-      {[...remarks, ...data.Problems].map((text) => <p class="banner" key={text}>{text}</p>)}
+      {[...remarks, ...data.Problems].map((text) => (
+        <p class="banner" key={text}>{inLocalTime(text)}</p>
+      ))}
       {ofApps.map((one) => (
-        <AppDataCard key={one.app.path} data={one} isOpen={ofApps.length === 1} />
+        <AppDataCard key={one.app.path} data={one} cluster={cluster} isOpen={ofApps.length === 1} />
       ))}
       {hasRest && (
         <section class="card app-data" data-rest>

@@ -39,31 +39,25 @@ import { AppUpdates, hasNewImage, hasNewVersion, useUpdates } from "./updates.ts
 const VOLUMES_EVERY_MS = 5_000;
 const ICONS = { start: Play, restart: RotateCw, stop: CircleStop };
 
-/** All apps. Their lists of volumes are empty until `knowsData`. */
-export function useApps(): { apps: readonly App[]; knowsData: boolean } {
+/** All apps. Their lists of volumes are empty until those are loaded. */
+export function useApps(): App[] {
   // With `brief`, the manager asks no node, so a dead node does not delay the answer.
   const load = (signal: AbortSignal) =>
     getJson<{ Volumes: ListedVolume[] }>("/api/fleet/volumes?brief=1", signal);
   const jobs = useJobs();
   const data = useLoaded(jobs.map(({ ID }) => ID).join(), load, VOLUMES_EVERY_MS);
-  const knowsData = data.kind === "there";
-  const volumes = knowsData ? data.value.Volumes : [];
+  const volumes = data.kind === "there" ? data.value.Volumes : [];
   const apps = listApps(store, useStacks(), useProblemList(), volumes, jobs);
   const found = useUpdates();
   const cluster = useStatus();
   const statuses = new Map(
     cluster?.Apps.map((app) => [`${app.Kind}/${app.Name}`, { app, cluster }]),
   );
-  return {
-    apps: apps.map((app) => ({
-      ...app,
-      status: statuses.get(`${app.path.split("/")[0]}/${app.name}`),
-      updates: app.services.flatMap(({ id }) => found.get(id) ?? []).filter((one) =>
-        one.Updates[0]
-      ),
-    })),
-    knowsData,
-  };
+  return apps.map((app) => ({
+    ...app,
+    status: statuses.get(`${app.path.split("/")[0]}/${app.name}`),
+    updates: app.services.flatMap(({ id }) => found.get(id) ?? []).filter((one) => one.Updates[0]),
+  }));
 }
 
 /** One line for each job of an app, with its step. */

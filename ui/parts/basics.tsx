@@ -304,6 +304,7 @@ export function Command({ text }: { text: string }) {
       <code>{text}</code>
       <button
         type="button"
+        data-shows
         onClick={() => void navigator.clipboard.writeText(text).then(() => setCopied(true))}
       >
         {copied ? "Copied" : "Copy"}

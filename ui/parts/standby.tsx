@@ -78,10 +78,10 @@ function TurnOn({ app }: { app: string }) {
       onConfirm={() => setStandby(app, {})}
     >
       <p class="plan">
-        Another machine gets its images, and each minute a copy of its data. Each copy pauses the
-        app for a moment. If this machine dies, the app can start from that copy.
+        Another machine gets its images, and regular copies of its data. A copy can pause the app
+        for a moment. If this machine dies, the app can start from the last copy.
       </p>
-      <p>A copy is no backup: a minute after a mistake, the copy has it too.</p>
+      <p>A copy is no backup: soon after a mistake, the copy has it too.</p>
     </Dialog>
   );
 }

@@ -15,6 +15,7 @@ export function useValuesShown(...specs: readonly ServiceSpec[]) {
   const button = !values.every(isPlaceholder) && (
     <button
       type="button"
+      data-shows
       onClick={() => setShown(!isShown)}
     >
       {isShown ? "Hide values" : "Show values"}

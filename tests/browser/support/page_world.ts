@@ -56,8 +56,9 @@ export async function pageWorld(
   const kept = new Map<string, NodeTree[]>();
   const logs = new Map<string, string[]>();
   const followers = new Set<() => void>();
+  const leader = { id: "node1" };
   const managers = () => ({
-    leaderId: "node1",
+    leaderId: leader.id,
     managers: (other ? ["node1", "node2"] : ["node1"]).map((nodeId, i) => ({
       nodeId,
       addr: `10.0.0.${i + 1}:2377`,
@@ -246,6 +247,8 @@ export async function pageWorld(
     store,
     write,
     silent,
+    /** An empty id leaves the cluster without a leader. */
+    leader,
     /** Both by node id. */
     composeProjects,
     kept,
