@@ -43,7 +43,7 @@ function withSharedData(volume: Volume, observation: Observation): Volume {
   return withPlace(volume, { NodeID, Shared: true, ...(data?.isSpecial && { IsSpecial: true }) });
 }
 
-/** Whether present data needs no record: an unused folder, or idle data that never had files. */
+/** Whether present data needs no record: an unused folder, or idle data that has lost no files. */
 function isNeedless(
   volume: Volume,
   { data, place }: Comparison,
@@ -52,9 +52,13 @@ function isNeedless(
 ): boolean {
   if (use === "link") return false;
   if (use === "none" && isUnusedFolder(volume, place)) return true;
-  const wasNeverFilled = data.isEmpty && !place?.Filled;
-  return wasNeverFilled && isIdle(volume, observation);
+  const lacksNothing = data.isEmpty && (!place?.Filled || hasMovedAway(volume, place));
+  return lacksNothing && isIdle(volume, observation);
 }
+
+/** A report that comes between the end of a move and the setting aside still finds the files. */
+const hasMovedAway = ({ LastMove }: Volume, { NodeID, Users = [] }: VolumePlace): boolean =>
+  LastMove?.From === NodeID && LastMove.Problem === undefined && Users.length === 0;
 
 const isUnusedFolder = (volume: Volume, place: VolumePlace | undefined): boolean =>
   isFolder(volume.ID) && !place?.Users?.length && !volume.CopyPlan && !volume.BackupPlan;

@@ -30,3 +30,21 @@ Deno.test("a thousand old volumes on a node do not hide the data of a new task",
   assert.equal(tx.get("volume", "db")?.Places[0]?.NodeID, "node1");
   assert.equal(tx.count("volume"), 1_001);
 });
+
+Deno.test("the source of a move has no data once that is set aside, though it was seen before", () => {
+  const context = controlContext();
+  const { tx } = context;
+  for (const ID of ["source", "target"]) {
+    tx.create("node", { ID, Spec: {}, Status: { State: "ready" } } as Node);
+  }
+  const LastMove = { ID: "m", From: "source", To: "target", At: "2026-01-01T00:00:00.000Z" };
+  tx.create("volume", { ID: "db", LastMove, Places: [{ NodeID: "target", Filled: true }] });
+  const nodesAfterReport = (isEmpty: boolean) => {
+    const exact = { data: [{ name: "db", isShared: false, isEmpty }], folders: [] };
+    reportVolumes(context, { nodeId: "source", volumes: [], exact });
+    return tx.get("volume", "db")!.Places.map(({ NodeID }) => NodeID).sort();
+  };
+  assert.deepEqual(nodesAfterReport(false), ["source", "target"]);
+  // A stopped container keeps the emptied volume in the engine.
+  assert.deepEqual(nodesAfterReport(true), ["target"]);
+});
