@@ -40,8 +40,7 @@ export const verb = defineVerb({
   async run(context, [source = "", name = ""], flags) {
     const { client, env, print, warn } = context;
     checkStackName(name);
-    const folder = cleanPath(`${env.cwd()}/${name}`);
-    if (await env.exists(folder)) {
+    if (await env.exists(cleanPath(`${env.cwd()}/${name}`))) {
       throw new FleetError("conflict", `./${name} exists: remove it, or choose another name`);
     }
     const body: CloneRequest = {
@@ -59,7 +58,7 @@ export const verb = defineVerb({
 
     await untilMade(context, name);
     // The folder comes before the verdict, because a clone that fails is mended there.
-    const project = await writeProject(context, name, folder);
+    const project = await writeProject(context, name, placeOutside(plan.Folders, env.cwd()));
     const code = await reportStart(context, name);
     if (project.line) print(printableLine(project.line));
     return code || project.code;
@@ -109,12 +108,24 @@ async function reportStart(context: VerbContext, name: string): Promise<number> 
   return code;
 }
 
+/**
+ * The way from `cwd` to the nearest folder outside the original's data, such as `.` or `..`. A
+ * project that mounts `.` would otherwise get the clone's files into its own data.
+ */
+function placeOutside(data: readonly string[], cwd: string): string {
+  const depthOf = (path: string) => path.split("/").filter(Boolean).length;
+  const around = data.filter((folder) => `${cwd}/`.startsWith(`${folder}/`));
+  const steps = Math.max(0, ...around.map((folder) => depthOf(cwd) - depthOf(folder) + 1));
+  return Array(steps).fill("..").join("/") || ".";
+}
+
 /** Returns the line that says where the project is, or how to change the clone without one. */
 async function writeProject(
   { client, env, warn }: VerbContext,
   name: string,
-  folder: string,
+  place: string,
 ): Promise<{ line?: string; code: number }> {
+  const folder = cleanPath(`${env.cwd()}/${place}/${name}`);
   try {
     const body = { FolderName: name };
     const checkout = await client.post<Checkout>(`${stackPath(name)}/checkout`, { body });
@@ -123,7 +134,7 @@ async function writeProject(
     await (await env.newEntries()).createEntries(new Map(entries));
     for (const note of checkout.Notes) warn(printableLine(`Note: ${note}`));
     const command = checkout.Command === "fleet up" ? "" : `, for ${checkout.Command}`;
-    const line = `Its project is in ./${joined(name, checkout.Project)}${command}`;
+    const line = `Its project is in ${place}/${joined(name, checkout.Project)}${command}`;
     return { line, code: EXIT.ok };
   } catch (error) {
     // The cluster keeps no files of this app.
@@ -133,7 +144,7 @@ async function writeProject(
         `Only administrators get its files: change it with fleet stack edit ${name}, or with fleet up -p ${name} in your project`;
       return { line, code: EXIT.ok };
     }
-    warn(printableLine(withCause(`./${name} is not written`, error)));
+    warn(printableLine(withCause(`${place}/${name} is not written`, error)));
     return { line: `To get its project: fleet stack checkout ${name}`, code: EXIT.failed };
   }
 }

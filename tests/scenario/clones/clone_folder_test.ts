@@ -91,6 +91,17 @@ Deno.test("in a clone's folder, fleet up finds nothing to change, and edits reac
   assert.equal(world.store.byName("secret", "the-key")!.Spec.Data, btoa("live"));
 });
 
+Deno.test("a clone's folder lies outside the data of a project that mounts itself", async () => {
+  const file = 'services: {web: {image: "app:1", volumes: [".:/app"]}}';
+  await using shop = await shopWorld({ "compose.yaml": file });
+  const { world } = shop;
+  assert.match(await world.fleet("stack clone shop trial"), /Its project is in \.\.\/trial\n/);
+  const namesIn = (folder: string) =>
+    [...Deno.readDirSync(`${world.root}/${folder}`)].map(({ name }) => name);
+  assert.deepEqual(namesIn("shop"), ["compose.yaml"]);
+  assert(namesIn("trial").includes("compose.yaml"));
+});
+
 Deno.test("a clone's folder never deploys unsealed, and no existing folder is written", async () => {
   await using shop = await shopWorld();
   const { world } = shop;

@@ -16,7 +16,7 @@ import { nodesWithVolumes } from "@/src/features/volumes/inventory/core/volume_u
 import { DATA_CALLS } from "@/src/features/volumes/jobs/data_calls.model.ts";
 import { leftTrees, reportedTrees } from "@/src/features/volumes/kept/kept_trees.core.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
-import { dataTitle } from "@/src/model/data/task_data.ts";
+import { dataTitle, isFolder } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
 import type { CloneAnswer, CloneRequest } from "../records/model/clone_api.ts";
 import type { ClonePart } from "../records/model/clone_draft.ts";
@@ -40,7 +40,8 @@ export async function requestClone(
   );
   const placed = await chooseNodes(nodeLink(own), draft, signal);
   const { value: Lines } = await own.read((view) => linesOf(view, placed), signal);
-  const answer = { Name: name, Lines, Warnings: draft.warnings };
+  const Folders = placed.map(({ SavedAs }) => SavedAs!).filter(isFolder);
+  const answer = { Name: name, Lines, Warnings: draft.warnings, Folders };
   if (request.DryRun) return answer;
   if (stale) throw new FleetError("unavailable", "no majority of managers answers: try again");
   const call = { name, kind: "clone", clone: draft.clone, parts: placed, job: draft.job } as const;

@@ -20,6 +20,8 @@ export interface CloneAnswer {
   readonly Name: string;
   readonly Lines: readonly string[];
   readonly Warnings: readonly string[];
+  /** The folders of a host among the original's data. */
+  readonly Folders: readonly string[];
   /** The job's id; absent after a dry run. */
   readonly ID?: string;
 }
