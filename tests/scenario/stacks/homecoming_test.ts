@@ -481,7 +481,7 @@ Deno.test("a person dismisses a failover's notice, and the data and the way home
   app.lose("n2");
   await app.advance(MINUTE_MS);
   await app.takeOver("n1");
-  app.perform("failover.dismiss", { name: "other" });
+  assert.throws(() => app.perform("failover.dismiss", { name: "other" }), { kind: "not-found" });
   assert.deepEqual(warnings(), ["volume-data: #/stacks/dismiss/s"]);
   const places = () =>
     app.store.get("volume", "s_a")!.Places.map(({ FromCopy: _, ...rest }) => rest);
