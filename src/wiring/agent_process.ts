@@ -77,7 +77,7 @@ export async function prepareEnd(
   const systemctl = mayBeService() ? realSystemctl : undefined;
   if (!await isShuttingDown(systemctl)) return await local.prepareStop?.("agent");
   const staysOff = await isPoweringOff(systemctl);
-  logger.log("info", "the machine shuts down");
+  logger.log("info", "the machine shuts down", { staysOff });
   await serviceManager.extendTimeout(MAX_SHUTDOWN_MS + END_MARGIN_MS);
   await local.prepareStop?.("shutdown", staysOff);
 }
