@@ -144,6 +144,15 @@ test("after a power cut, the copy runs within 36 s", async (c) => {
   assert(c.runsOn);
 });
 
+test("a new leader counts a lease from its election", async (c) => {
+  await c.cutPower();
+  await c.world.passWhile(c.world.managers.elect(true));
+  await c.pass(32_000);
+  assert.equal(c.runsOn?.name, undefined);
+  await c.pass(4_000);
+  assert(c.runsOn);
+});
+
 test("a cable that is out for 15 s stops nothing", async (c) => {
   const [container] = c.home.executor.running();
   c.home.node!.connected = false;

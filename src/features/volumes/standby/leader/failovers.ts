@@ -55,6 +55,8 @@ export class Failovers {
     const { store, clock } = this.#work.options;
     runAdoptions(this.#work, signal);
     const unsubscribe = store.onApply((changes) => this.#onNodeChanges(changes, signal), ["node"]);
+    // No earlier leader renews a lease from now on.
+    for (const { ID } of store.all("node")) this.#lapses.noteSign(ID);
     this.#options.onHeartbeat((nodeId) => this.#lapses.noteSign(nodeId), signal);
     let cancel = () => {};
     const poll = () => {
