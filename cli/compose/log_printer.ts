@@ -226,7 +226,8 @@ export class LogPrinter {
         noLogPrefix ? "" : printableLine(`${logName(one, slot).padEnd(this.#width)}  | `),
       );
     for (const { time, taskId, bytes, isError } of lines) {
-      const [source, slot] = [taskId || one.key, this.#slots.get(taskId)!];
+      const source = taskId || one.key;
+      const slot = this.#slots.get(taskId)!;
       if (index && slot !== index) continue;
       if (untilMs !== undefined && Date.parse(time) > untilMs) continue;
       const own = isError && keepsStreams ? stderr : stdout;

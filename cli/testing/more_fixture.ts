@@ -177,7 +177,9 @@ const VERSIONS: readonly StackVersion[] = [
 
 const stackDetails = (Name: string, Versions: readonly StackVersion[] = []): StackDetails => ({
   ...{ Name, Versions, Differences: [], Rules: "swarm", Data: [] },
-  ...{ Services: [], Folders: [], NodeID: "n1" },
+  Services: [],
+  Folders: [],
+  NodeID: "n1",
   ChecksMeaning: true,
 });
 

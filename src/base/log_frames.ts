@@ -40,7 +40,8 @@ export async function* readLogBatches(
     const view = new DataView(rest.buffer, rest.byteOffset);
     let at = 0;
     while (rest.length - at >= HEADER) {
-      const [number, length] = [view.getUint8(at), view.getUint32(at + 4)];
+      const number = view.getUint8(at);
+      const length = view.getUint32(at + 4);
       if (length > MAX_FRAME || number > 3) {
         throw new FleetError("internal", "the agent's answer is not a multiplexed log stream");
       }

@@ -152,7 +152,8 @@ function changeLabels({ id }: ServiceRow, { Domains, Logins }: DomainChange): Pr
 async function changeFile({ name, stack }: ServiceRow, change: DomainChange, kept: StackVersion) {
   const { withDomainChange } = await import("../editor/with_domain.ts");
   const { Version: after, Overrides = [] } = kept;
-  const [key, service] = [draftKeyOf(stack, ""), name.slice(stack.length + 1)];
+  const key = draftKeyOf(stack, "");
+  const service = name.slice(stack.length + 1);
   const path = `/api/fleet/stacks/${stack}/versions/${after}`;
   const draft = readDraft(sessionStorage, key) ??
     { text: (await getJson<{ File: string }>(path)).File, after };

@@ -107,7 +107,8 @@ function listen(
   receive: (from: string, text: string) => void,
 ): ProbeSocket {
   const socket = Deno.listenDatagram({ transport: "udp", hostname, port: PROBE_PORT });
-  const [encoder, decoder] = [new TextEncoder(), new TextDecoder()];
+  const encoder = new TextEncoder();
+  const decoder = new TextDecoder();
   const buffer = new Uint8Array(MAX_PROBE_BYTES);
   const read = async () => {
     for (;;) {

@@ -45,7 +45,8 @@ const MAX_REFUSAL_BYTES = 64 * 1024;
  * An engine writes each line on its own, and each read costs as much as dozens of lines. So in a
  * long log, a read with few lines is followed by a pause in which more arrive.
  */
-const [LONG_LOG_LINES, FEW_LINES] = [1_000, 64];
+const LONG_LOG_LINES = 1_000;
+const FEW_LINES = 64;
 
 /** The state of one request while its tasks' logs are read. */
 export interface Gathering {
