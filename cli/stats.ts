@@ -36,7 +36,7 @@ export const verb = defineVerb({
       .addHelpText(
         "after",
         "\nAs in docker stats, 100% is one CPU. An app's DISK is the sum of the five columns after it.\n" +
-          "A node's DISK is all that its disk holds, and its SUM is what apps and containers take there.",
+          "A node's DISK is the used room on its disk. Its SUM is the part that apps and containers use.",
       ).examples("fleet stats", "fleet stats shop", "fleet stats --nodes --format json"),
   async run({ client, env, warn }, [app], flags) {
     if (flags.nodes && app !== undefined) {

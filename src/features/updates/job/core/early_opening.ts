@@ -35,7 +35,7 @@ function runsSameProgram({ Spec, Originals }: Service, before: Checkpoint): bool
     sameValue(before.Originals?.[Spec.Name!], Originals);
 }
 
-/** Fleet's own labels belong to the program: one of them is all that names a pushed image's digest. */
+/** Fleet's own labels count as the program, because only a label has a pushed image's digest. */
 function programOf({ TaskTemplate }: ServiceSpec): object {
   const { Env: _env, Labels = {}, ...program } = TaskTemplate?.ContainerSpec ?? {};
   const ownLabels = Object.entries(Labels).filter(([name]) => isOwnLabel(name));
