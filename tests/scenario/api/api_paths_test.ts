@@ -26,7 +26,9 @@ const PARAMETER = /:\w+(?:\{[^}]*\})?|\*/g;
 const LONGEST_MS = 20_000;
 
 Deno.test("invalid path parameters are refused with a sentence in every route, and change nothing", async (t) => {
-  const { app, store, asked, routes } = api();
+  const { app, store, write, asked, routes } = api();
+  // Some routes wait for the first report of every node.
+  write((tx) => tx.update("node", { ...tx.get("node", "node1")!, Status: { State: "ready" } }));
   const open = routes.filter(({ path }) => path.match(PARAMETER));
   assert(open.length > 25, `only ${open.length} routes take something`);
   const before = store.index;
