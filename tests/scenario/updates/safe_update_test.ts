@@ -277,7 +277,9 @@ Deno.test("a rollback with the data keeps a login that came after the update", a
   const { ID, Spec, Version } = world.store.byName("service", "shop_app")!;
   const login = "ann:$6$salt$0123456789abcdef";
   const Labels = { ...Spec.Labels, "fleet.domain.logins": login };
-  await world.ask(`/services/${ID}/update?version=${Version.Index}`, { ...Spec, Labels });
+  // The route would wait for the node's proxy, which this world lacks.
+  const spec = { ...Spec, Labels };
+  await world.backend.call("service.update", { id: ID, version: Version.Index, spec });
   await world.ask(`${SHOP}/update/undo`);
   await world.pass(60, () => !world.state()!.Job);
   assert.deepEqual([await world.ended(), world.runs()], ["rolled-back", 1]);

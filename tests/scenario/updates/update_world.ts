@@ -167,7 +167,7 @@ async function updateWorld() {
   }
 
   const world = {
-    ...{ clock, store, write, appOf },
+    ...{ clock, store, write, backend, appOf },
     data: { schema: 1, rows: 0 },
     acknowledged: 0,
     disk: new FakeDisk(),
