@@ -319,6 +319,22 @@ Deno.test("start --wait waits for health, and a restart for that of a dependency
   await compose(world, "start --wait");
 });
 
+Deno.test("compose restart takes independent services together, and finishes them after a failure", async () => {
+  const services = { ...shop(), cache: { ...APP, image: "cache:1" } };
+  await using world = await LiveWorld.start(services);
+  await compose(world, "restart");
+  const events = world.events.splice(0);
+  assert.deepEqual(events.slice(0, 2).sort(), ["stop cache", "stop db"]);
+  assert.ok(events.indexOf("run db") < events.indexOf("stop web"));
+
+  world.sim.programs["cache:1"] = () => ({ stop: 8 });
+  world.sim.nodes[0]!.executor.beforeStart = ({ ServiceAnnotations }) => {
+    if (ServiceAnnotations?.Name === "shop_db") throw new StartError("no such user", {});
+  };
+  await assert.rejects(compose(world, "restart"), /cache-1 Started.*Not restarted: shop_web/s);
+  assert.ok(!world.events.includes("stop web"));
+});
+
 Deno.test("a restart ends when the services in its network have followed, and names one that cannot", async () => {
   await using world = await LiveWorld.start({
     vpn: APP,

@@ -26,7 +26,7 @@ export const stopFields = {
   /**
    * Makes the operation act as `docker compose` does. A stop then skips services that have ended by
    * themselves, and fails at a failed `pre_stop` hook. A restart keeps the containers, whatever the
-   * service's update order is.
+   * service's update order is, and takes independent services together.
    */
   AsCompose: opt(bool),
 };

@@ -85,8 +85,8 @@ function resultOf(operation: NewOperation, targets: readonly Target[]): NewOpera
   if (!anyIs(targets, "failed")) {
     return anyIs(targets, "working") || anyIs(targets, "queued") ? "running" : "done";
   }
-  // A wait reports all its failures, and a stop awaits the containers that are stopping already.
-  const outlastsFailure = operation.Kind === "wait" || isStop(operation);
+  // A wait reports all its failures. A stop and a restart finish the turns that have begun.
+  const outlastsFailure = operation.Kind !== "start";
   return outlastsFailure && anyIs(targets, "working") ? "running" : "failed";
 }
 
@@ -192,11 +192,11 @@ function lastProgressMs(view: View, operation: NewOperation): number {
     .reduce((last, { RunningAt }) => Math.max(last, timeMs(RunningAt) || 0), 0);
 }
 
-/** The queued targets whose turn it is now. Restarts go one by one. */
+/** The queued targets whose turn it is now. */
 function dueTargets(operation: NewOperation, targets: readonly Target[]): Target[] {
   const queued = targets.filter(({ State }) => State === "queued");
   const working = targets.filter(({ State }) => State === "working");
-  if (operation.Kind === "restart") return working.length > 0 ? [] : queued.slice(0, 1);
+  if (operation.Kind === "restart") return dueRestarts(operation, queued, working);
   const killsAtOnce = operation.Kills || operation.GraceSeconds === 0;
   if (!isOrdered(operation) || killsAtOnce) return queued;
 
@@ -205,6 +205,21 @@ function dueTargets(operation: NewOperation, targets: readonly Target[]): Target
   const unneeded = queued.filter(({ Name }) => !needed.has(Name));
   const isDependencyCycle = unneeded.length + working.length === 0;
   return isDependencyCycle ? queued : unneeded;
+}
+
+/**
+ * Restarts go one by one, so that a failure spares the other services. Those of Docker Compose go
+ * together, and a service waits only for its dependencies.
+ */
+function dueRestarts(
+  { AsCompose }: NewOperation,
+  queued: readonly Target[],
+  working: readonly Target[],
+): Target[] {
+  const unfinished = new Set([...queued, ...working].map(({ Name }) => Name));
+  const independent = queued.filter(({ Needs }) => !Needs.some((name) => unfinished.has(name)));
+  if (AsCompose && independent.length > 0) return independent;
+  return working.length > 0 ? [] : queued.slice(0, 1);
 }
 
 /**
