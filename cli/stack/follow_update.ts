@@ -1,7 +1,8 @@
 /** Prints the steps and the result of a safe update. */
 import { withCause } from "@/src/base/errors.ts";
 import { printable, printableLine } from "@/src/base/printable.ts";
-import { stackPath, updateSource } from "@/src/features/stacks/deploy/deployments.client.ts";
+import { stackPath } from "@/src/features/stacks/deploy/deployments.client.ts";
+import { updateSource } from "@/src/features/updates/job/update_source.client.ts";
 import type { Deployment } from "@/src/features/stacks/records/model/stack.ts";
 import { findingText, withResult } from "@/src/features/stacks/records/model/finding.ts";
 import {

@@ -25,6 +25,8 @@ import type { TokenFeature } from "../api/access/identify.ts";
 import type { GuardingFeature } from "../model/domains/file_spec.ts";
 import type { ChoosingFeature } from "../model/ports/exposure.ts";
 import type { MarkingFeature } from "../model/stacks/clone.ts";
+import type { ImageUserFeature } from "@/src/features/images/model/image_users.ts";
+import type { StackDataFeature } from "@/src/features/volumes/jobs/stack_lookups.model.ts";
 
 /** What a feature adds to the kernel. `src/wiring/features.ts` lists the features. */
 export interface Feature<Own extends object = object>
@@ -41,6 +43,8 @@ export interface Feature<Own extends object = object>
     StandbyFeature,
     StandbyPartFeature,
     VersionFeature,
+    ImageUserFeature,
+    StackDataFeature,
     DispatcherFeature,
     WatchedFeature,
     AddressFeature,

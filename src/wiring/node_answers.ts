@@ -46,6 +46,7 @@ import { type NodeCalls, serveCalls } from "../roles/exchange/node_calls.ts";
 import type { AddressChange } from "../roles/node/address_change.ts";
 import type { Reached } from "../model/networks/overlay_path.ts";
 import type { TunnelState } from "../model/networks/tunnel.ts";
+import { portUsers } from "../adapters/host/port_users.ts";
 
 type OverlayCheck = (signal: AbortSignal) => Promise<OverlaySupport>;
 
@@ -177,6 +178,7 @@ export function kernelCalls(parts: Parts): NodeCalls {
     },
     "firewall": (asked, { signal }) =>
       rulesOfPorts(engine, { ...asked, mesh: networks()?.mesh ?? "nftables" }, signal),
+    "port-users": async ({ ports }) => Object.fromEntries(await portUsers(ports)),
     "saved-logs": ({ name }) => parts.savedLogs.list(name),
     "saved-log": async ({ task }) => ReadableStream.from([await parts.savedLogs.read(task)]),
   });

@@ -119,36 +119,21 @@ Deno.test("every import follows the table of src/README.md", async () => {
   assert.deepEqual([...unused], [], "rows without a file");
 });
 
-interface FeatureRow {
-  readonly features: readonly string[];
-  /** Whether the row's features may import each other. */
-  readonly isCircle: boolean;
-}
-
-/** The table "The order of features" of src/README.md, which begins at the bottom. */
-function featureRows(): FeatureRow[] {
+/** The features in each row of "The order of features" in src/README.md, from the bottom. */
+function featureRows(): string[][] {
   const section = sourceText("src/README.md").split("### The order of features")[1]!;
   const lines = section.split("\n#")[0]!.split("\n").filter((line) => line.startsWith("| `"));
-  return lines.map((line) => ({
-    features: [...line.matchAll(/`(\w+)`/g)].map(([, name]) => name!),
-    isCircle: line.endsWith("| yes |"),
-  }));
+  return lines.map((line) => [...line.matchAll(/`(\w+)`/g)].map(([, name]) => name!));
 }
 
-function followsOrder(rows: readonly FeatureRow[], from: string, to: string): boolean {
-  const own = rows.findIndex(({ features }) => features.includes(from));
-  const other = rows.findIndex(({ features }) => features.includes(to));
-  if (own !== other) return other < own;
-  return from === to || rows[own]!.isCircle;
+function followsOrder(rows: readonly string[][], from: string, to: string): boolean {
+  const rowOf = (name: string) => rows.findIndex((row) => row.includes(name));
+  return from === to || rowOf(to) < rowOf(from);
 }
 
-Deno.test("an import of a higher row breaks the order, and one of the same row needs a circle", () => {
-  const rows = [
-    { features: ["disks", "keys"], isCircle: false },
-    { features: ["apps", "moves"], isCircle: true },
-  ];
+Deno.test("an import of a higher row or of the same row breaks the order", () => {
+  const rows = [["disks", "keys"], ["apps"]];
   assert.ok(followsOrder(rows, "apps", "disks"));
-  assert.ok(followsOrder(rows, "apps", "moves"));
   assert.ok(followsOrder(rows, "disks", "disks"));
   assert.ok(!followsOrder(rows, "disks", "apps"));
   assert.ok(!followsOrder(rows, "disks", "keys"));
@@ -157,7 +142,7 @@ Deno.test("an import of a higher row breaks the order, and one of the same row n
 Deno.test("a feature imports only the features below it", async () => {
   const rows = featureRows();
   const names = FEATURES.map(({ name }) => name);
-  const listed = rows.flatMap(({ features }) => features).filter((name) => names.includes(name));
+  const listed = rows.flat().filter((name) => names.includes(name));
   assert.deepEqual(listed.sort(), names.toSorted(), "the table of src/README.md");
   const isOfFeature = (path: string) =>
     inside(path, "src/features") && names.includes(featureOf(path));

@@ -24,7 +24,6 @@ import { CHECK_CALLS } from "./checks/check_calls.model.ts";
 import { STACKS_FOLDER } from "@/src/model/containers/bind_settings.ts";
 import { overlaps } from "@/src/model/data/task_data.ts";
 import { fileCalls } from "./files/own_files.wiring.ts";
-import { isEdited } from "./restore/adapters/edited_file.ts";
 import { realPaths } from "./restore/adapters/real_paths.ts";
 import { ProjectFolders } from "./restore/adapters/write_project.ts";
 import { openBackup } from "./restore/adapters/snapshot_source.ts";
@@ -170,7 +169,6 @@ export class OwnBackups {
       "backup-recall": ({ access, snapshot, piece }, { signal }) =>
         backups.records.read(access, snapshot, piece.offset, signal),
       "real-paths": ({ paths }) => realPaths(paths),
-      "project-edited": ({ path, digest, hollow }) => isEdited(path, digest, hollow),
       "project-write": async (piece) => {
         const answer = await this.#projects.receive(piece);
         // In a recovery, the app starts on copies of its files, which is reported as a fault. The

@@ -1,5 +1,4 @@
 /** Declares the feature `stacks` to the kernel. */
-import { portUsers } from "@/src/adapters/host/port_users.ts";
 import { serveCalls } from "@/src/roles/exchange/node_calls.ts";
 import type { Feature } from "@/src/features/feature.ts";
 import { protectFileSpec } from "./protection/core/docker_files.ts";
@@ -15,8 +14,16 @@ import { failedDeployments } from "./verdict/core/failed_deployments.ts";
 import { stackRestorer } from "./deploy/core/restore_stack.ts";
 import { operationReconciler, stackReconcilers } from "./loops.leader.ts";
 import { absentServices } from "./plan/core/taken_names.ts";
-import { stackNames } from "./versions/model/stack_lookups.ts";
-import { keptParts } from "./versions/model/rollback_parts.ts";
+import {
+  endsJudging,
+  isOnlyWatched,
+  listedData,
+  projectsOn,
+  stackNames,
+  switchesStandby,
+  versionInUse,
+} from "./versions/model/stack_lookups.ts";
+import { currentImages, keptParts, recentImages } from "./versions/model/rollback_parts.ts";
 import { Deployment, Edit, Stack, Version } from "./records/model/stack.ts";
 import { STACK_CALLS } from "./stack_calls.model.ts";
 import { equipmentText } from "./placement/placement_calls.model.ts";
@@ -25,7 +32,7 @@ import { PACKED_LABEL } from "@/src/model/project_files/packed_files.ts";
 import { forgetHistory } from "./versions/core/history_config.ts";
 import type { Host } from "@/src/features/node_part.ts";
 import { findProjects } from "./takeover/compose_projects.adapters.ts";
-import { findImage } from "./images/find_image.adapters.ts";
+import { findImage, volumePaths } from "./images/find_image.adapters.ts";
 import { deploymentJobs } from "./deploy/core/running_jobs.ts";
 import { stacksThatMayMove, storeStuckMove } from "./placement/core/stuck_move.ts";
 import { ownMoveReconciler } from "./placement/own_moves.leader.ts";
@@ -59,6 +66,9 @@ import { keepLooseVolumes } from "./data/keep_volumes.leader.ts";
 import { ownersMigration } from "./data/core/owners_migration.ts";
 import { awaitsMigration, editorMigration, versionsMigration } from "./versions/core/migration.ts";
 import { chosenMigrations, chosenReach } from "./placement/core/chosen_nodes.ts";
+import { isEdited } from "./project_files/adapters/edited_file.ts";
+import { FleetError } from "@/src/base/errors.ts";
+import { fileCheck } from "./project_files/calls/check_files_travel.ts";
 
 /**
  * Whether a stored version still needs a secret or config. A rollback restores configs, and the
@@ -116,12 +126,27 @@ export const stacks: Feature<Pick<Host, "engine" | "tasks">> = {
   stackRestorer,
   stackNames,
   absentServices,
+  // What lists and moves of data must know of the stacks that own it.
+  stackLookups: {
+    mountsOf: (view, name) => view.get("stack", name)?.Data,
+    allMounts: listedData,
+    hasVersion: (view, name) => versionInUse(view, name) !== undefined,
+    projectsOn,
+    fileCheck,
+    isOnlyWatched,
+    endsJudging,
+  },
   // The node on which the tasks of a Compose project run together, and the project's home.
   maybeMoveHome,
   projectHome: (view, name) => view.get("stack", name)?.Home,
   // The node on which a person has put a stack. Its ports answer at that node's public address.
   chosenNode: (view, name) => view.get("stack", name)?.Chosen,
-  reach: chosenReach,
+  // A standby gives an app's data copies, which changes what the nodes are promised about that data.
+  // It is switched rarely, so all nodes are checked.
+  reach: (view, change) =>
+    switchesStandby(change)
+      ? Array.from(view.all("node"), ({ ID }) => ID)
+      : chosenReach(view, change),
   cloneMark: (view, name) => view.get("stack", name)?.Clone,
   // These three serve the moves that the leader starts for drains and returns.
   stuckMove: (view, name) => view.get("stack", name)?.StuckMove,
@@ -130,6 +155,8 @@ export const stacks: Feature<Pick<Host, "engine" | "tasks">> = {
   appStandby: (view, name) => view.get("stack", name)?.Standby,
   refreshStandbyPart: storeEditsOf,
   abandonedVersionAt,
+  // The images that clean-ups and backups must keep for the stored versions.
+  versionImages: { kept: keptParts, recent: recentImages, current: currentImages },
   // `docker stack rm` removes a config that stands for the stack's history, which then goes too.
   afterConfigRemoval: forgetHistory,
   keeps: isKeptForRollback,
@@ -162,11 +189,16 @@ export const stacks: Feature<Pick<Host, "engine" | "tasks">> = {
         return detachedMounts(engine, stackTasks, signal);
       },
       "project-content": readContent,
+      "project-edited": ({ path, digest, hollow }) => isEdited(path, digest, hollow),
       "find-image": (args, { signal }) => findImage(engine, args, signal),
+      "update-image": async ({ image, auth }, { signal }) => {
+        const name = await tasks()?.fetchImage(image, auth || undefined, signal);
+        if (name === undefined) throw new FleetError("unavailable", "the node runs no tasks yet");
+        return await volumePaths(engine, name, signal);
+      },
       "equipment": async (_, { signal }) => equipmentText(await tasks()?.describe(signal)),
       "local-network": ({ name }, { signal }) => readLocalNetwork(engine, name, signal),
       "remove-local-network": (args, { signal }) => removeLocalNetwork(engine, args, signal),
-      "port-users": async ({ ports }) => Object.fromEntries(await portUsers(ports)),
     }),
   // Starts each time that this node becomes the leader.
   lead(leader) {

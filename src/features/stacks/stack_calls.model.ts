@@ -1,13 +1,13 @@
 /** All calls that nodes answer for the subjects of stacks. */
 import { FILE_CALLS } from "./project_files/model/file_calls.ts";
-import { FIND_IMAGE_CALLS } from "./images/model/find_image_call.ts";
+import { ENGINE_IMAGE_CALLS } from "./images/model/engine_image_calls.ts";
 import { PLACEMENT_CALLS } from "./placement/placement_calls.model.ts";
 import { SHARING_CALLS } from "./networks/sharing_calls.model.ts";
 import { TAKEOVER_CALLS } from "./takeover/model/takeover_calls.ts";
 
 export const STACK_CALLS = {
   ...FILE_CALLS,
-  ...FIND_IMAGE_CALLS,
+  ...ENGINE_IMAGE_CALLS,
   ...PLACEMENT_CALLS,
   ...SHARING_CALLS,
   ...TAKEOVER_CALLS,

@@ -18,7 +18,7 @@ import type { Registries } from "./newer_images/leader/check_input.ts";
 import { checkTags } from "./newer_images/leader/check_loop.ts";
 import { runUpdates } from "./safe_update/leader/updater.ts";
 import { Tag } from "./newer_images/model/tag.ts";
-import { StackUpdates } from "./job/model/update.ts";
+import { pastUpdates, StackUpdates } from "./job/model/update.ts";
 import { outdatedRoutes } from "./newer_images/outdated.routes.ts";
 import { updateRoutes } from "./safe_update/update.routes.ts";
 import { updateCalls } from "./node_calls.wiring.ts";
@@ -28,6 +28,7 @@ import { assignClosedApps, nodesOfClosedApps } from "./job/core/closed_networks.
 import { pastMigration, rollbackMigration } from "./job/core/migration.ts";
 import { sight } from "./core/sight.ts";
 import { yieldToFailover } from "./undo/core/failover.ts";
+import { imagesToPull } from "./job/model/held_deployment.ts";
 
 export const updates: Feature<{ readonly registries: Registries; readonly calls: NodeCalls }> = {
   name: "updates",
@@ -45,6 +46,10 @@ export const updates: Feature<{ readonly registries: Registries; readonly calls:
     checkUnattended,
     begin: beginUpdate,
   },
+  // What the next deployment must know of earlier updates, to choose its images and to warn.
+  pastUpdates,
+  // A node may fetch these images before it has a task with them.
+  imagesToPull,
   jobs: updateJobs,
   sight,
   // These two have the nodes close an app's networks to other containers.

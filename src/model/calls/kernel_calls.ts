@@ -5,13 +5,14 @@
 import { DayFigures } from "../metrics/day_figures.ts";
 import { ContainerUse, type UsedDisk } from "../nodes/disk_use.ts";
 import { GuardedPort, PortRules } from "../ports/guarded_port.ts";
-import { bool, int, list, num, obj, oneOf, opt, str } from "../json.ts";
+import { bool, int, list, map, num, obj, oneOf, opt, str } from "../json.ts";
 import { callTable, maybe, noArgs, reportOf, UNLIMITED } from "./node_call.ts";
 import type { Health } from "../nodes/node_health.ts";
 import { NodeUsage } from "../nodes/node_usage.ts";
 import type { OverlayPath } from "../networks/overlay_path.ts";
 import { SavedLog } from "../containers/saved_log.ts";
 import type { TunnelState } from "../networks/tunnel.ts";
+import { AskedPort } from "../ports/asked_port.ts";
 
 const KIB = 1024;
 const text = maybe(str, "");
@@ -146,6 +147,12 @@ export const KERNEL_CALLS = callTable({
     timeoutMs: 8_000,
     args: obj({ ports: list(GuardedPort), subnets: list(str) }),
     answer: list(PortRules),
+  },
+  /** The programs that listen at these ports, by keys such as `tcp/80`. */
+  "port-users": {
+    timeoutMs: 5_000,
+    args: obj({ ports: list(AskedPort) }),
+    answer: map(str),
   },
 });
 

@@ -4,13 +4,13 @@ import { existsSync } from "node:fs";
 import { realClock } from "@/src/adapters/host/real_clock.ts";
 import { resultLines } from "@/src/base/http/result_lines.ts";
 import { readProject } from "@/src/core/stack/load/pasted_project.ts";
-import { isEdited } from "@/src/features/backups/restore/adapters/edited_file.ts";
+import { isEdited } from "@/src/features/stacks/project_files/adapters/edited_file.ts";
 import { ProjectFolders } from "@/src/features/backups/restore/adapters/write_project.ts";
 import { returnProject } from "@/src/features/backups/restore/write_project.calls.ts";
 import { isTrusted, restoredFolder } from "@/src/features/backups/restore/core/project_trust.ts";
 import { stateOf } from "@/src/features/backups/save/core/stack_state.ts";
 import { lacksOf } from "@/src/features/backups/save/leader/backup_lacks.ts";
-import { editedOriginals } from "@/src/features/stacks/project_files/calls/edited_originals.ts";
+import { editedOriginals } from "@/src/features/backups/save/leader/edited_originals.ts";
 import type { JobRun } from "@/src/features/backups/jobs/job_run.leader.ts";
 import { BACKUP_CALLS } from "@/src/features/backups/repository/model/backup_calls.ts";
 import type { StackState } from "@/src/features/backups/records/model/stack_backup.ts";
@@ -20,6 +20,7 @@ import { isMountable } from "@/src/model/project_files/originals.ts";
 import { needing } from "../../support/needs.ts";
 import { type Files, STACK, World } from "./world.ts";
 import { planProject } from "@/src/features/backups/restore/core/project_plan.ts";
+import { FILE_CALLS } from "@/src/features/stacks/project_files/model/file_calls.ts";
 
 /** The files in the spare folder belong to root. */
 const asRoot = needing("root");
@@ -415,7 +416,7 @@ Deno.test("a backup names the files that were edited in place since their copies
   const ask = async (_: string, path: string) =>
     resultLines(() => {
       const query = new URL(`http://h1/${path}`).searchParams;
-      const args = decodeArgs(BACKUP_CALLS["project-edited"], query);
+      const args = decodeArgs(FILE_CALLS["project-edited"], query);
       return isEdited(args.path, args.digest);
     });
   const edits = async () => {

@@ -6,11 +6,11 @@ import { silentLogger } from "@/src/base/log.ts";
 import { newTask } from "@/src/core/orchestrator/new_task.ts";
 import { listProblems } from "@/src/core/problems/list.ts";
 import { FileCheck } from "@/src/features/stacks/project_files/leader/stale_files.ts";
-import { isEdited } from "@/src/features/backups/restore/adapters/edited_file.ts";
-import { BACKUP_CALLS } from "@/src/features/backups/repository/model/backup_calls.ts";
+import { isEdited } from "@/src/features/stacks/project_files/adapters/edited_file.ts";
 import { decodeArgs } from "@/src/model/calls/node_call.ts";
 import { ManualClock } from "../../support/manual_clock.ts";
 import { World } from "./world.ts";
+import { FILE_CALLS } from "@/src/features/stacks/project_files/model/file_calls.ts";
 
 const file = (keys = "") =>
   `services:
@@ -47,7 +47,7 @@ async function check(world: World): Promise<void> {
   const answer = (path: string) => {
     const [name, query] = path.split("?");
     if (name === "detached-mounts") return Promise.resolve(world.detached);
-    const args = decodeArgs(BACKUP_CALLS["project-edited"], new URLSearchParams(query));
+    const args = decodeArgs(FILE_CALLS["project-edited"], new URLSearchParams(query));
     return isEdited(args.path, args.digest);
   };
   const leader: ConstructorParameters<typeof FileCheck>[0] = {

@@ -8,11 +8,10 @@ import type { View } from "@/src/model/view.ts";
 import { isEngineTag } from "../model/engine_copy.ts";
 import { filesOf, imagesIn, isReachable, pushedImage } from "../model/stored_images.ts";
 import { clusterImage, storedAs } from "@/src/model/images/cluster_image.ts";
-import { keptParts } from "@/src/features/stacks/versions/model/rollback_parts.ts";
-import { imagesToPull } from "@/src/features/updates/job/model/image_pull.ts";
 import { standbyTasksOf } from "@/src/core/data/standby/app_tasks.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import { digestIn } from "@/src/model/images/image_digest.ts";
+import { imagesPulledEarly, keptVersions } from "../model/image_users.ts";
 
 /**
  * Finds the images that services use or can roll back to. Maps each image's id to the names of its
@@ -36,7 +35,7 @@ export function usedImages(view: View): Map<string, string[]> {
     if (Tags.some(isEngineTag)) fromEngines.add(Digest);
     for (const image of Rescues) rescued.add(image);
   }
-  for (const { Services } of keptParts(view)) {
+  for (const { Services } of keptVersions(view)) {
     // Versions of stacks keep no copies of public images: their registries have the digests.
     for (const { Name, Image } of Services) {
       const isOwn = clusterImage(Image) || fromEngines.has(digestIn(Image)) || rescued.has(Image);
@@ -106,7 +105,7 @@ export function imagesOfNode(
     ...tasksWithImages(view, nodeId).map(({ Spec, ServiceAnnotations }) => (
       { name: Spec.ContainerSpec?.Image ?? "", labels: ServiceAnnotations?.Labels }
     )),
-    ...imagesToPull(view, nodeId).map((name) => ({ name })),
+    ...imagesPulledEarly(view, nodeId).map((name) => ({ name })),
   ];
 }
 

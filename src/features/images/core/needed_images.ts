@@ -1,12 +1,13 @@
 import { clusterOf, type View } from "@/src/model/view.ts";
-import { recentImages } from "@/src/features/stacks/versions/model/rollback_parts.ts";
 import type { NeededImages } from "../model/calls.ts";
 import { imagesOfServices } from "./catalogue.ts";
+import { imagesOfVersions } from "../model/image_users.ts";
 
 /** When a node cleans up, and the images that its engine must keep. */
 export function neededImages(view: View): NeededImages {
   const cluster = clusterOf(view);
   const percent = cluster?.Policy?.ImageCleanup ?? cluster?.DefaultImageCleanup ?? 0;
   if (percent === 0) return { percent, images: [] };
-  return { percent, images: [...new Set([...imagesOfServices(view), ...recentImages(view)])] };
+  const images = [...imagesOfServices(view), ...imagesOfVersions(view, "recent")];
+  return { percent, images: [...new Set(images)] };
 }

@@ -1,6 +1,6 @@
 import { clusterImage } from "@/src/model/images/cluster_image.ts";
-import { keptParts } from "@/src/features/stacks/versions/model/rollback_parts.ts";
 import type { View } from "@/src/model/view.ts";
+import { keptVersions } from "./image_users.ts";
 
 /**
  * The stacks that have built a stored image, or have a version with it. Undefined if no build of it
@@ -19,7 +19,7 @@ export function builtFor(
     const { name, reference } = clusterImage(Image) ?? {};
     return name === stored.name && built.some(({ Digest }) => Digest === reference);
   };
-  const versions = [...keptParts(view)].filter(({ Services }) => Services.some(isBuilt));
+  const versions = keptVersions(view).filter(({ Services }) => Services.some(isBuilt));
   return new Set(
     [...built.flatMap(({ Builds }) => Builds!), ...versions].map(({ Stack }) => Stack),
   );

@@ -1,6 +1,5 @@
 /** The images that only the cluster can serve, so that backups must keep them. */
 import type { OwnImage } from "@/src/model/images/own_image.ts";
-import { currentVersions } from "@/src/features/stacks/versions/model/rollback_parts.ts";
 import { clusterImage } from "@/src/model/images/cluster_image.ts";
 import { withoutDigest } from "@/src/model/images/image_digest.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
@@ -10,6 +9,7 @@ import type { Image, PushedImage } from "./image.ts";
 import { rescuedImage, type SavedImage } from "./rescued_image.ts";
 import { filesOf, imagesIn } from "./stored_images.ts";
 import { pushedAs } from "./stand_in.ts";
+import { imagesOfVersions } from "./image_users.ts";
 
 /** An image as a spec or a stack's version names it. */
 export interface ImageUse {
@@ -57,9 +57,7 @@ export function ownImages(view: View): OwnImage[] {
     add(imageUseOf(Spec), [Spec.Name ?? ""]);
     if (PreviousSpec) add({ ...imageUseOf(PreviousSpec), labels: Spec.Labels }, []);
   }
-  for (const { Parts } of currentVersions(view).values()) {
-    for (const { Image: image } of Parts?.Services ?? []) add({ image }, []);
-  }
+  for (const image of imagesOfVersions(view, "current")) add({ image }, []);
   return [...found.values()];
 }
 

@@ -19,8 +19,8 @@ import {
   recordAborted,
   stackDetails,
   submit,
-  updateSource,
 } from "@/src/features/stacks/deploy/deployments.client.ts";
+import { updateSource } from "@/src/features/updates/job/update_source.client.ts";
 import type { DeployAnswer } from "@/src/features/stacks/request/request.model.ts";
 import { stackService } from "@/src/model/stacks/compose_labels.ts";
 import { resultText } from "@/src/features/updates/job/model/update_texts.ts";

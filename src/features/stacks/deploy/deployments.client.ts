@@ -7,7 +7,6 @@ import type { StackDetails } from "../overview/listed_stack.model.ts";
 import type { Deployment } from "../records/model/stack.ts";
 import { BuildError } from "@/src/core/stack/build/build_error.ts";
 import type { JobSource } from "@/src/client/until_ended.ts";
-import type { UpdateResult, UpdateStatus } from "@/src/features/updates/job/model/update.ts";
 
 /** A verdict that is this late will not come, because the cluster has no leader. */
 const MAX_LATE_MS = 120_000;
@@ -85,23 +84,3 @@ export function deploymentSource(
     },
   };
 }
-
-/**
- * Returns a poller for the result of the safe update `id`. A safe update saves the stack's data
- * before it deploys, and goes back if the new version fails.
- */
-export const updateSource = (
-  client: ApiClient,
-  { stack, id }: { readonly stack: string; readonly id: string },
-  show?: (job: NonNullable<UpdateStatus["Job"]>) => void,
-): JobSource<UpdateResult> => ({
-  title: `update of ${stack}`,
-  async poll(signal) {
-    const updates = await client.get<UpdateStatus[]>("/fleet/updates", { signal });
-    const { Job, Last } = updates.find(({ Stack }) => Stack === stack) ?? {};
-    if (Last?.ID === id) return { result: Last };
-    if (Job?.ID !== id) return "unknown";
-    show?.(Job);
-    return "runs";
-  },
-});

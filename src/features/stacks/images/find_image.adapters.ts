@@ -1,4 +1,4 @@
-/** Answers a manager's question whether this node has an image or can pull it. */
+/** Answers a manager's question whether this node can get an image, and which volumes it declares. */
 import {
   type EngineApi,
   EngineError,
@@ -10,7 +10,7 @@ import { copyOf } from "@/src/model/images/cluster_image.ts";
 import { isImageReference } from "@/src/model/images/image_reference.ts";
 import { LOOKUP_MS } from "@/src/model/images/pinned_image.ts";
 import { pullProblem } from "@/src/model/images/pull_problem.ts";
-import type { ImagePlace } from "./model/find_image_call.ts";
+import type { ImagePlace } from "./model/engine_image_calls.ts";
 
 /**
  * Says where this node can get an image: `here` in its engine, from its `registry`, or `nowhere`.
@@ -36,4 +36,15 @@ export async function findImage(
     const isRefused = error instanceof EngineError && pullProblem(error) === "unauthorized";
     return isRefused ? "refused" : "nowhere";
   }
+}
+
+/** The paths at which an image declares volumes. */
+export async function volumePaths(
+  engine: EngineApi,
+  image: string,
+  signal: AbortSignal,
+): Promise<string[]> {
+  type Image = { readonly Config?: { readonly Volumes?: object | null } };
+  const { Config } = await engineGet<Image>(engine, `/images/${image}/json`, signal);
+  return Object.keys(Config?.Volumes ?? {});
 }

@@ -1,14 +1,7 @@
 /** The questions to a node whose answers decide whether a service can run there. */
-import { type Infer, list, map, obj, oneOf, opt, str, uint } from "@/src/model/json.ts";
+import { str } from "@/src/model/json.ts";
 import type { NodeDescription } from "@/src/model/nodes/node.ts";
 import { callTable, noArgs } from "@/src/model/calls/node_call.ts";
-
-export const MAX_ASKED_PORTS = 50;
-
-const AskedPort = obj({ protocol: oneOf(["tcp", "udp"]), port: uint, addresses: opt(list(str)) });
-export type AskedPort = Infer<typeof AskedPort>;
-/** From this port upwards, the UDP sockets of clients look like those of servers. */
-export const FIRST_CLIENT_PORT = 32_768;
 
 /**
  * A text for comparing two descriptions of a node. It covers the node's "equipment": devices,
@@ -25,10 +18,4 @@ export const equipmentText = ({ Equipment = {}, Engine, Overlay }: NodeDescripti
 export const PLACEMENT_CALLS = callTable({
   /** Makes the node report its description to the leader now. It answers with `equipmentText`. */
   "equipment": { timeoutMs: 5_000, args: noArgs, answer: str },
-  /** The programs that listen at these ports, by keys such as `tcp/80`. */
-  "port-users": {
-    timeoutMs: 5_000,
-    args: obj({ ports: list(AskedPort) }),
-    answer: map(str),
-  },
 });

@@ -18,10 +18,11 @@ import {
   portsToAsk,
   type TakenPorts,
 } from "./taken_ports.model.ts";
-import { MAX_ASKED_PORTS, PLACEMENT_CALLS } from "./placement_calls.model.ts";
+import { MAX_ASKED_PORTS } from "@/src/model/ports/asked_port.ts";
+import { KERNEL_CALLS } from "@/src/model/calls/kernel_calls.ts";
 
 const MAX_ASKED_NODES = 32;
-const CALL = PLACEMENT_CALLS["port-users"];
+const CALL = KERNEL_CALLS["port-users"];
 
 /**
  * Returns the programs that listen at the services' new ports, by node id and then by a key such as

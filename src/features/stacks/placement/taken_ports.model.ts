@@ -8,7 +8,11 @@ import { portAddresses } from "@/src/model/ports/port_addresses.ts";
 import { eachPort } from "@/src/model/ports/port_ranges.ts";
 import type { PortConfig, ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
-import { type AskedPort, FIRST_CLIENT_PORT, MAX_ASKED_PORTS } from "./placement_calls.model.ts";
+import {
+  type AskedPort,
+  FIRST_CLIENT_PORT,
+  MAX_ASKED_PORTS,
+} from "@/src/model/ports/asked_port.ts";
 
 /** For each node's id, the names of the programs at its taken ports, by {@link portKey}. */
 export type TakenPorts = ReadonlyMap<string, Readonly<Record<string, string>>>;

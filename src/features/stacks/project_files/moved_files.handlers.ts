@@ -15,7 +15,7 @@ import type { Volume } from "@/src/model/data/volume.ts";
 import { workRefusal } from "@/src/model/nodes/working_nodes.ts";
 import { stackService } from "@/src/model/stacks/compose_labels.ts";
 import type { View } from "@/src/model/view.ts";
-import { inProjectOn, sendEdit } from "./calls/send_edits.ts";
+import { inProjectOn, sendEdit } from "@/src/features/volumes/inventory/send_edits.calls.ts";
 import type { PlacedPaths } from "./core/place_paths.ts";
 import type { ServicePlan } from "@/src/core/stack/plan/plan.ts";
 

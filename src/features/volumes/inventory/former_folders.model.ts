@@ -7,7 +7,7 @@ import { isFolder } from "@/src/model/data/task_data.ts";
 import type { Volume, VolumePlace } from "@/src/model/data/volume.ts";
 import { servicesMounting } from "@/src/model/relations.ts";
 import type { View } from "@/src/model/view.ts";
-import { storedStack, versionInUse } from "@/src/features/stacks/versions/model/stack_lookups.ts";
+import { stackLookups } from "../jobs/stack_lookups.model.ts";
 
 /** Whether nothing is left at this path on the place's node, and all its apps have moved on. */
 export function isFormerFolder(view: View, volume: Volume, place: VolumePlace): boolean {
@@ -20,13 +20,15 @@ export function isFormerFolder(view: View, volume: Volume, place: VolumePlace): 
   const stacks = new Set(place.Users?.map(({ Stack = "" }) => Stack));
   return stacks.size > 0 && [...stacks].every((stack) => {
     if (hasChangedFolder(view, stack, volume.ID)) return true;
-    return !versionInUse(view, stack) && isAtAnotherPath(view, stack, volume.ID, place);
+    const hasVersion = stackLookups(view)?.hasVersion(view, stack);
+    return !hasVersion && isAtAnotherPath(view, stack, volume.ID, place);
   });
 }
 
 /** Whether a path of the project, such as `./data`, has meant `folder`, and none does now. */
 function hasChangedFolder(view: View, stack: string, folder: string): boolean {
-  const listed = storedStack(view, stack)?.Data.filter(({ Path }) => Path !== undefined) ?? [];
+  const mounts = stackLookups(view)?.mountsOf(view, stack) ?? [];
+  const listed = mounts.filter(({ Path }) => Path !== undefined);
   // The list has the newest entries first, and also keeps those of removed services.
   const current = [...Map.groupBy(listed, ({ Path }) => Path).values()].map(([newest]) => newest!);
   if (current.some(({ Source }) => Source === folder)) return false;

@@ -19,8 +19,8 @@ import type { Volume, VolumePlace } from "@/src/model/data/volume.ts";
 import { tasksWith } from "../inventory/core/volume_users.ts";
 import { servicesOf } from "../inventory/core/stack_data.ts";
 import { currentUses } from "@/src/core/data/location/current_data.ts";
-import { storedStack } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import { backupLookups } from "../inventory/core/backup_lookups.ts";
+import { stackLookups } from "../jobs/stack_lookups.model.ts";
 
 /** Lists the volumes. A volume has one row for each node that holds data for it. */
 export function listVolumes(view: View, nowMs = 0): ListedVolume[] {
@@ -126,7 +126,8 @@ function placeFields(
 function takenDownUser(view: View, volume: Volume, place: VolumePlace): string | undefined {
   return currentUses(view, volume, place.NodeID)
     .flatMap(({ Stack }) => Stack ?? [])
-    .find((stack) => storedStack(view, stack) && servicesOf(view, stack).length === 0);
+    .filter((stack) => stackLookups(view)?.mountsOf(view, stack))
+    .find((stack) => servicesOf(view, stack).length === 0);
 }
 
 function copiesOf(view: View, { Copies = [] }: Volume, place: VolumePlace): ListedVolume["Copies"] {

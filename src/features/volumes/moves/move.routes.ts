@@ -10,20 +10,16 @@ import { type Route, route } from "@/src/api/routes/route.ts";
 import { projectData, projectOfData } from "@/src/core/data/location/project_data.ts";
 import { rehearseMove, rehearseVolumeMove } from "./core/move_rehearsal.ts";
 import { FleetError } from "@/src/base/errors.ts";
-import {
-  leavingFiles,
-  whyFilesStay,
-} from "@/src/features/stacks/project_files/calls/check_files_travel.ts";
 import { leavingServices } from "./core/leaving_services.ts";
 import { findDataInTheWay } from "./find_data_in_the_way.handlers.ts";
 import type { StackMoveAnswer } from "./stack_move.model.ts";
 import type { Backend } from "@/src/api/backend.ts";
 import { next } from "@/src/api/routes/next.ts";
-import { endsJudging, isOnlyWatched } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import { roomForMove } from "./room_for_move.calls.ts";
 import { checkStackExists } from "../inventory/core/stack_data.ts";
 import { nodeLink } from "@/src/api/node_answer.ts";
 import { projectWarning } from "../inventory/core/inner_folders.ts";
+import { stackLookups } from "../jobs/stack_lookups.model.ts";
 
 const MoveBody = obj({ From: opt(str), To: opt(str), ForDrain: opt(bool) });
 const StackMoveBody = obj({ Node: str, DryRun: opt(bool) });
@@ -65,15 +61,16 @@ export const moveRoutes: readonly Route[] = [
       const name = stackIn(c);
       const { signal } = c.req.raw;
       await untilStable(backend, name, signal);
-      const { value: { target, plan, data, files } } = await backend.read((view) => {
+      const { value: { target, plan, data, checkFiles } } = await backend.read((view) => {
         checkStackExists(view, name);
         const target = lookUp(view, "node", Node);
         const move = rehearseMove(view, name, target.ID, Date.now());
         const services = leavingServices(view, { data: move.data, stack: name, to: target.ID });
-        return { target, ...move, files: leavingFiles(view, services, target.ID) };
+        const checkFiles = stackLookups(view)?.fileCheck(view, services, target.ID);
+        return { target, ...move, checkFiles };
       });
       const read = async <T>(look: (view: View) => T) => (await backend.read(look, signal)).value;
-      const refusals = await whyFilesStay(nodeLink(backend), files, read, signal);
+      const refusals = await checkFiles?.(nodeLink(backend), read, signal) ?? [];
       if (refusals.length > 0 && !DryRun) throw new FleetError("conflict", refusals.join("; "));
       if (!DryRun) return c.json(await backend.call("stack.move", { name, to: target.ID }, signal));
       const known = [...plan.Problems, ...refusals];
@@ -133,10 +130,12 @@ async function untilStable(
   stack: string,
   signal: AbortSignal,
 ): Promise<void> {
+  const { value: stacks } = await backend.read(stackLookups);
+  if (!stacks) return;
   // Unless `isNew` accepts the value, `next` waits a limited time for a change that `matters`.
   await next(backend, {
-    read: (view) => isOnlyWatched(view, stack),
+    read: (view) => stacks.isOnlyWatched(view, stack),
     isNew: (isWatched) => !isWatched,
-    matters: (change) => endsJudging(change, stack),
+    matters: (change) => stacks.endsJudging(change, stack),
   }, signal);
 }

@@ -193,12 +193,6 @@ export const BACKUP_CALLS = callTable({
   },
   /** Where each path leads, also a missing one. Empty for a link that leads to nothing. */
   "real-paths": { timeoutMs: 30_000, args: obj({ paths: list(str) }), answer: list(str) },
-  /** Whether a project's file or folder differs from the cluster's copy, which has `digest`. */
-  "project-edited": {
-    timeoutMs: 30_000,
-    args: obj({ path: str, digest: str, hollow: maybe(list(str), []) }),
-    answer: bool,
-  },
   /** Writes a project's files. A `ProjectOrder` arrives in pieces; only the last answer counts. */
   "project-write": {
     ...minutes(2),

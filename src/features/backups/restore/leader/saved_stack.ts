@@ -5,8 +5,7 @@ import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { findFormerState, recordOfFormerState } from "../core/former_states.ts";
 import { movedRecord } from "../core/moved_record.ts";
-import { imagePull } from "@/src/features/updates/job/model/image_pull.ts";
-import { UPDATE_CALLS } from "@/src/features/updates/job/model/update_calls.ts";
+import { imagePull } from "@/src/features/stacks/images/model/early_pull.ts";
 import { nodesForBackups, repositoryAccess } from "../../repository/core/repository_access.ts";
 import { BACKUP_CALLS, STATE_CALLS } from "../../repository/model/backup_calls.ts";
 import { callWithRetries, onAllNodes } from "@/src/features/volumes/jobs/job_link.calls.ts";
@@ -20,6 +19,7 @@ import type { StackJob } from "../../records/model/data_job.ts";
 import { restoreSavedImage } from "@/src/features/images/restore_image.calls.ts";
 import type { SavedImage } from "@/src/features/images/model/rescued_image.ts";
 import { imageId } from "../../repository/model/restic_ids.ts";
+import { ENGINE_IMAGE_CALLS } from "@/src/features/stacks/images/model/engine_image_calls.ts";
 
 /** The record with today's paths. For an undo, it is what the stack ran before its restore. */
 export async function recordToRestore(run: JobRun, job: StackJob): Promise<StackRecord> {
@@ -92,7 +92,7 @@ async function pullImage(run: JobRun, spec: ServiceSpec): Promise<void> {
   // The cluster serves its own images only to nodes with a task for them. The route has already
   // checked that this one exists.
   if (clusterImage(image)) return;
-  const call = UPDATE_CALLS["update-image"];
+  const call = ENGINE_IMAGE_CALLS["update-image"];
   const asked = nodes.filter(({ nodeId }) => {
     const node = run.store.get("node", nodeId);
     return node && (takesWork(node) || isAwaited(node));

@@ -7,7 +7,7 @@ import { liesIn } from "@/src/core/data/location/real_paths.ts";
 import { cleanPath, isDataName, isFolder, writtenSources } from "@/src/model/data/task_data.ts";
 import type { Lack } from "../../records/model/project_folder.ts";
 import type { StackState } from "../../records/model/stack_backup.ts";
-import { editedOriginals } from "@/src/features/stacks/project_files/calls/edited_originals.ts";
+import { editedOriginals } from "./edited_originals.ts";
 import type { JobRun } from "../../jobs/job_run.leader.ts";
 import { type SourceFolder, sourceFolders } from "./source_folders.ts";
 import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";

@@ -16,12 +16,12 @@ import type { VolumePlace } from "@/src/model/data/volume.ts";
 import { dataTitle, isFolder, isScratch } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Way } from "@/src/model/tasks/wait.ts";
-import { lastBackupLacks } from "@/src/features/backups/records/model/stack_backup.ts";
 import type { LostData } from "../../request/lost_data.model.ts";
 import { withMounts } from "./mounts.ts";
 import type { NeededMount } from "./needed_data.ts";
 import { isBeingRestored } from "@/src/core/data/jobs/reservation.ts";
 import { forced } from "@/src/model/services/service.ts";
+import { backupLookups } from "@/src/features/volumes/inventory/core/backup_lookups.ts";
 
 export interface Loss extends LostData {
   readonly nodeId: string;
@@ -95,7 +95,7 @@ function mountAdvice(name: string, { Unmounted }: VolumePlace): string {
 function bringsBack(view: View, way: Way, name: string): boolean {
   if (way.Kind === "backup") return (way.Names ?? []).includes(name);
   // `Stack` is set if the way restores a backup of that whole stack.
-  if (way.Stack !== undefined) return !lastBackupLacks(view, way.Stack, name);
+  if (way.Stack !== undefined) return !backupLookups(view)?.lacks(view, way.Stack, name);
   // A risky way gives the data up, or shares it.
   return !way.Risky;
 }

@@ -5,11 +5,21 @@ import type { View } from "@/src/model/view.ts";
 import { servicesOf } from "../../records/core/stack_services.ts";
 import { historyOf } from "../../versions/core/history.ts";
 import { imageOf } from "./spec_image.ts";
-import { updatedImages } from "@/src/features/updates/job/model/update.ts";
 import { clusterImage } from "@/src/model/images/cluster_image.ts";
 import { taggedImage } from "@/src/model/images/tagged_image.ts";
 import type { ObservedStack } from "@/src/core/stack/plan/plan.ts";
 import { digestIn, withoutDigest } from "@/src/model/images/image_digest.ts";
+import type { PastUpdates } from "../../request/safe_update.model.ts";
+import { controlFeatures } from "@/src/core/control/feature.ts";
+
+declare module "@/src/core/control/feature.ts" {
+  interface ControlFeature {
+    pastUpdates?(view: View, stack: string): PastUpdates;
+  }
+}
+
+export const pastUpdatesOf = (view: View, stack: string): PastUpdates | undefined =>
+  controlFeatures(view).find((feature) => feature.pastUpdates)?.pastUpdates?.(view, stack);
 
 /** What a stack runs and has run, as far as the choice of its images depends on it. */
 export interface ImageHistory {
@@ -28,7 +38,7 @@ export function lastImages(view: View, stack: string): Map<string, string> {
     .reverse()
     .flatMap(({ version }) => version.Parts?.Services ?? []);
   // Each source replaces the entries of the sources before it.
-  const images = new Map(Object.entries(updatedImages(view, stack)));
+  const images = new Map(Object.entries(pastUpdatesOf(view, stack)?.images ?? {}));
   for (const { Name, Image } of deployed) images.set(Name, Image);
   for (const edit of view.all("edit")) {
     // An edit has the name of its service as its id.

@@ -5,11 +5,16 @@
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
 import { hasRun, historyOf } from "../../versions/core/history.ts";
-import { hasCheckpoint } from "@/src/features/updates/job/model/update.ts";
 import { compareVersions, tagVersion } from "@/src/model/images/tag_version.ts";
 import type { Version } from "../../records/model/stack.ts";
 import { fileBehindEdit, type OlderImage } from "./files_behind.ts";
-import { changesTag, type ImageChange, imageChanges, tagOf } from "./image_history.ts";
+import {
+  changesTag,
+  type ImageChange,
+  imageChanges,
+  pastUpdatesOf,
+  tagOf,
+} from "./image_history.ts";
 
 /** The services that get an older image, in a stack that keeps its data. */
 export function olderImages(
@@ -20,7 +25,7 @@ export function olderImages(
   const versions = historyOf(view, stack).filter((kept) => hasRun(kept) && !kept.deployment?.Undone)
     .map(({ version }) => version);
   // A checkpoint has the stack's data from before its last safe update.
-  const dataRollback = hasCheckpoint(view, stack)
+  const dataRollback = pastUpdatesOf(view, stack)?.hasCheckpoint
     ? `fleet stack rollback --data ${stack}`
     : undefined;
   const wayOut = dataRollback

@@ -13,10 +13,10 @@ import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
 import { imageOf } from "../core/spec_image.ts";
 import type { PullFailure } from "./pull_for_deployment.ts";
-import { FIND_IMAGE_CALLS } from "../model/find_image_call.ts";
+import { ENGINE_IMAGE_CALLS } from "../model/engine_image_calls.ts";
 
 const MAX_ASKED_NODES = 32;
-const CALL = FIND_IMAGE_CALLS["find-image"];
+const CALL = ENGINE_IMAGE_CALLS["find-image"];
 
 /** An image that this node lacks and cannot get, with the spec of the service that needs it. */
 interface Missing {

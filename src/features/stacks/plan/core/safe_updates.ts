@@ -3,7 +3,7 @@ import type { ControlContext } from "@/src/core/control/context.ts";
 import { controlFeatures } from "@/src/core/control/feature.ts";
 import type { View } from "@/src/model/view.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
-import type { UpdatePlan } from "@/src/features/updates/job/model/update.ts";
+import type { UpdatePlan } from "../../request/safe_update.model.ts";
 import type { CheckpointShare } from "@/src/features/volumes/checkpoints/checkpoint.model.ts";
 import type { DeployCall } from "../deploy_arguments.model.ts";
 

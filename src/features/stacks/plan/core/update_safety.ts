@@ -1,6 +1,6 @@
 /** Decides how a deployment protects the stack's data from a new image. */
 import { checkOwnData } from "@/src/core/access/feature.ts";
-import type { UpdatePlan } from "@/src/features/updates/job/model/update.ts";
+import type { UpdatePlan } from "../../request/safe_update.model.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
 import { safeUpdatesOf } from "./safe_updates.ts";

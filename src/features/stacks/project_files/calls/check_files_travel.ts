@@ -6,15 +6,21 @@ import type { Service } from "@/src/model/services/service.ts";
 import type { View } from "@/src/model/view.ts";
 import { dataOf, roomObstacle, type SeenFile, seenFiles } from "../model/seen_files.ts";
 import { fetchContent } from "./fetch_content.ts";
+import type { FileCheck } from "@/src/features/volumes/jobs/stack_lookups.model.ts";
 
-export interface LeavingFile extends SeenFile {
+interface LeavingFile extends SeenFile {
   readonly service: string;
   /** The contents that the cluster has: the deployed copy, and a stored edit. */
   readonly stored: readonly string[];
 }
 
+export function fileCheck(view: View, services: readonly Service[], to: string): FileCheck {
+  const files = leavingFiles(view, services, to);
+  return (link, read, signal) => whyFilesStay(link, files, read, signal);
+}
+
 /** The files that these services have in place, and that they would leave for the node `to`. */
-export function leavingFiles(view: View, services: readonly Service[], to: string): LeavingFile[] {
+function leavingFiles(view: View, services: readonly Service[], to: string): LeavingFile[] {
   return services.flatMap((service) => {
     const task = lastTaskAtProject(view, service);
     if (!task || task.NodeID === to) return [];
@@ -33,7 +39,7 @@ export function leavingFiles(view: View, services: readonly Service[], to: strin
  * @param read runs a function on the store
  * @throws FleetError if the project's node does not answer
  */
-export async function whyFilesStay(
+async function whyFilesStay(
   link: NodeLink,
   files: readonly LeavingFile[],
   read: <T>(look: (view: View) => T) => Promise<T>,

@@ -13,7 +13,6 @@ import { contentDigest, entriesOfCopy } from "@/src/model/project_files/packed_f
 import type { Service } from "@/src/model/services/service.ts";
 import type { Applied } from "@/src/model/view.ts";
 import type { Leader } from "@/src/roles/manager/cluster_work.ts";
-import { BACKUP_CALLS } from "@/src/features/backups/repository/model/backup_calls.ts";
 import { stackOf } from "../../records/core/stack_services.ts";
 import { lastingTasks, replacedPaths, staleFile } from "../core/stale_files.ts";
 import { usedCopies, type UsedCopy } from "../core/used_copies.ts";
@@ -21,10 +20,11 @@ import { askMounts, type MountAnswers, nodesWithMounts } from "../calls/ask_moun
 import { currentVersions } from "../../versions/model/rollback_parts.ts";
 import type { Stack, Version } from "../../records/model/stack.ts";
 import type { StaleFile } from "../../records/model/stale_file.ts";
+import { FILE_CALLS } from "../model/file_calls.ts";
 
 const CHECK_MS = 20_000;
 const MAX_FILES_OF_STACK = 100;
-const EDITED = BACKUP_CALLS["project-edited"];
+const EDITED = FILE_CALLS["project-edited"];
 
 type Parts = Pick<Leader, "store" | "writer" | "clock" | "logger" | "ask">;
 

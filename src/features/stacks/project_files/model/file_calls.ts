@@ -14,6 +14,12 @@ export const FILE_CALLS = callTable({
     args: obj({ stack: maybe(str, "") }),
     answer: list(DetachedMount),
   },
+  /** Whether a project's file or folder differs from the cluster's copy, which has `digest`. */
+  "project-edited": {
+    timeoutMs: 30_000,
+    args: obj({ path: str, digest: str, hollow: maybe(list(str), []) }),
+    answer: bool,
+  },
   /** A piece of a project's file or folder, unless its content has one of the `known` digests. */
   "project-content": {
     timeoutMs: 30_000,

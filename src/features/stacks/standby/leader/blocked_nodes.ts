@@ -10,7 +10,7 @@ import type { StandbyNode } from "@/src/model/stacks/standby.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import type { View } from "@/src/model/view.ts";
 import { isDataBlocked } from "@/src/features/volumes/jobs/find_stranger.calls.ts";
-import { findTakenPort } from "../../placement/find_taken_port.calls.ts";
+import { findTakenPort } from "@/src/model/ports/find_taken_port.ts";
 
 /** One search for a free node asks at most this many. */
 const MAX_ASKED = 8;

@@ -13,7 +13,7 @@ import { type StandbyNode, standbyOf } from "@/src/model/stacks/standby.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import type { Leader } from "@/src/roles/manager/cluster_work.ts";
 import { MAX_SENTENCE_CHARS } from "../../versions/core/version_limits.ts";
-import { portsOf } from "../../placement/find_taken_port.calls.ts";
+import { portsOf } from "@/src/model/ports/find_taken_port.ts";
 import { appsWithStandby } from "../core/standby_problems.ts";
 import { type Blockage, findBlockage, findReplacement, runningTasks } from "./blocked_nodes.ts";
 import { bringImage } from "./bring_image.ts";

@@ -2,21 +2,11 @@
 import { failedBackup, goodBackupAt } from "@/src/core/data/jobs/backup_state.ts";
 import { hasCopyOf } from "@/src/core/data/location/places.ts";
 import type { View } from "@/src/model/view.ts";
-import { volumeBackupCheck } from "@/src/features/backups/records/model/volume_backup_check.ts";
-import {
-  backupsOfStack,
-  newestBackup,
-  unrecordedBackupAt,
-} from "@/src/features/backups/records/model/stack_backup.ts";
-import {
-  backupCheck,
-  currentCheck,
-} from "@/src/features/backups/records/model/repository_check.ts";
-import { proofWords } from "@/src/features/backups/records/model/proof_words.ts";
 import type { AppBackup, AppStatus } from "../app_status.model.ts";
 import { agoText } from "../words.model.ts";
 import type { App, AppData } from "./apps.ts";
 import { cloneOf } from "@/src/model/stacks/clone.ts";
+import { backupLookups } from "@/src/features/volumes/inventory/core/backup_lookups.ts";
 
 export function backupOfApp(view: View, app: App): AppBackup {
   if (app.data.length === 0) return backupOfProjectFiles(view, app);
@@ -27,26 +17,23 @@ export function backupOfApp(view: View, app: App): AppBackup {
   if (At === undefined) return { Kind: "none" };
   if (wanted.some((data) => hasDamagedBackup(view, data))) return { Kind: "damaged", At };
   const Kind = times.length < wanted.length ? "partial" : "whole";
-  const hasFailed = stackBackups(view, app)?.LastBackup?.Problem !== undefined ||
+  const hasFailed = stackBackups(view, app)?.hasLastFailed ||
     wanted.some(({ volume }) => failedBackup(volume));
   return hasFailed ? { Kind, At, HasFailedSince: true } : { Kind, At };
 }
 
 /** An app that writes nothing, such as a static site, can still have backups of its files. */
 function backupOfProjectFiles(view: View, app: App): AppBackup {
-  const newest = app.kind === "stack" ? newestBackup(view, app.name) : undefined;
+  const { newest, hasLastFailed } = stackBackups(view, app) ?? {};
   if (!newest) return { Kind: "no-data" };
-  const { At, Backup: ID = "", Missing } = newest;
-  const { Damaged } = backupCheck(currentCheck(view), { ID, Time: At, Stack: app.name });
-  if (Damaged) return { Kind: "damaged", At };
-  const Kind = Missing ? "partial" : "whole";
-  const hasFailed = stackBackups(view, app)?.LastBackup?.Problem !== undefined;
-  return hasFailed ? { Kind, At, HasFailedSince: true } : { Kind, At };
+  const { Kind, At } = newest;
+  return hasLastFailed && Kind !== "damaged" ? { Kind, At, HasFailedSince: true } : { Kind, At };
 }
 
 /** When the app has last started from its backup. Undefined before its first proof. */
 export function proofOfApp(view: View, app: App, nowMs: number): AppStatus["Proof"] {
-  return proofWords(stackBackups(view, app) ?? {}, (time) => agoText(time, nowMs));
+  if (app.kind !== "stack") return undefined;
+  return backupLookups(view)?.proofOf(view, app.name, (time) => agoText(time, nowMs));
 }
 
 /** Whether some data has neither a standby copy nor a backup that can be read. */
@@ -60,20 +47,21 @@ export function hasUnprotectedData(view: View, app: App): boolean {
 /** The time of the data's last good backup. */
 function savedAt(view: View, { kind, name }: App, data: AppData): string | undefined {
   return goodBackupAt(data.volume, data.place)?.At ??
-    unrecordedBackupAt(view, kind === "stack" ? name : undefined, data);
+    backupLookups(view)?.unrecordedAt(view, kind === "stack" ? name : undefined, data);
 }
 
 const stackBackups = (view: View, { kind, name }: App) =>
-  kind === "stack" ? backupsOfStack(view, name) : undefined;
+  kind === "stack" ? backupLookups(view)?.factsOf(view, name) : undefined;
 
 /** The app's data, without the data that a person has left out of its backups. */
 function dataToSave(view: View, app: App): AppData[] {
   if (app.kind === "stack" && cloneOf(view, app.name)) return [];
-  const leftOut = stackBackups(view, app)?.Exclude ?? [];
+  const leftOut = stackBackups(view, app)?.leftOut ?? [];
   return app.data.filter(({ volume }) => !leftOut.includes(volume.ID));
 }
 
 function hasDamagedBackup(view: View, { volume, place }: AppData): boolean {
   const backup = goodBackupAt(volume, place);
-  return Boolean(backup && volumeBackupCheck(view, volume.ID, backup).BackupCheck?.Damaged);
+  const check = backup && backupLookups(view)?.checkOf(view, volume.ID, backup).BackupCheck;
+  return Boolean(check?.Damaged);
 }

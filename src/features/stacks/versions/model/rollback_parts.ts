@@ -22,6 +22,12 @@ export function currentVersions(view: View): Map<string, Version> {
   return new Map(oldestFirst.map((version) => [version.Stack, version]));
 }
 
+/** The images of the {@link currentVersions}. */
+export const currentImages = (view: View): string[] =>
+  [...currentVersions(view).values()]
+    .flatMap(({ Parts }) => Parts?.Services ?? [])
+    .map(({ Image }) => Image);
+
 /** The parts of all versions of all stacks. */
 export function* keptParts(view: View): Iterable<Parts & { readonly Stack: string }> {
   for (const { Parts, Stack } of view.all("version")) if (Parts) yield { ...Parts, Stack };

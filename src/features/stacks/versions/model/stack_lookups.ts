@@ -124,3 +124,9 @@ export function isOnlyWatched(view: View, stack: string): boolean {
   const deployment = currentDeployment(view, stack);
   return deployment?.Step === "judge" && deployment.ReachedAt !== undefined;
 }
+
+/** The folders of this node from which stacks were deployed. */
+export const projectsOn = (view: View, nodeId: string): { path: string; owner: string }[] =>
+  versionsInUse(view).flatMap(({ Stack: owner, Folder }) =>
+    Folder?.Origin?.IsTrusted && Folder.Origin.Node === nodeId ? { path: Folder.Path, owner } : []
+  );

@@ -12,6 +12,7 @@ import { Stack } from "@/src/features/stacks/records/model/stack.ts";
 import { Uncovered } from "@/src/model/data/uncovered.ts";
 import type { View } from "@/src/model/view.ts";
 import { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
+import type { PastUpdates, UpdatePlan } from "@/src/features/stacks/request/safe_update.model.ts";
 
 /** How long a checkpoint is kept. */
 export const KEPT_DAYS = 7;
@@ -194,12 +195,10 @@ declare module "@/src/model/objects.ts" {
   }
 }
 
-export const hasCheckpoint = (view: View, stack: string): boolean =>
-  view.get("update", stack)?.Checkpoint !== undefined;
-
-/** By service name, the image after the last update. Empty if there was no update. */
-export const updatedImages = (view: View, stack: string): Readonly<Record<string, string>> =>
-  view.get("update", stack)?.Images ?? {};
+export function pastUpdates(view: View, stack: string): PastUpdates {
+  const { Images = {}, Checkpoint } = view.get("update", stack) ?? {};
+  return { images: Images, hasCheckpoint: Checkpoint !== undefined };
+}
 
 /** What clients see of a stack's record. */
 export interface UpdateStatus {
@@ -210,15 +209,6 @@ export interface UpdateStatus {
   };
   readonly Checkpoint?: Pick<Checkpoint, "StoppedAt" | "Until" | "StackVersion">;
   readonly Last?: UpdateResult;
-}
-
-/** What an update or a rollback will do, for the person to read before it begins. */
-export interface UpdatePlan {
-  /** The volumes and folders of the checkpoint. */
-  readonly Data: readonly string[];
-  readonly Lines: readonly string[];
-  /** What the way back cannot cover, and what the update leaves out. */
-  readonly Warnings: readonly string[];
 }
 
 export interface UpdateAnswer extends UpdatePlan {

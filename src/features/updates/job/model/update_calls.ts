@@ -1,9 +1,9 @@
 /**
- * The calls that the leader sends to nodes during a safe update: pull an image, test a container's
- * port, list its ports, and read its log.
+ * The calls that the leader sends to nodes during a safe update: test a container's port,
+ * list its ports, and read its log.
  */
 import { type Infer, int, list, obj, str } from "@/src/model/json.ts";
-import { callTable, maybe, UNLIMITED } from "@/src/model/calls/node_call.ts";
+import { callTable, maybe } from "@/src/model/calls/node_call.ts";
 import { Probe } from "./update.ts";
 
 export const MAX_PORTS = 100;
@@ -15,12 +15,6 @@ const OwnPorts = obj({ Listening: list(str), Exposed: list(str) });
 export type OwnPorts = Infer<typeof OwnPorts>;
 
 export const UPDATE_CALLS = callTable({
-  /** Pulls the image, and answers with the paths of its volumes. The caller limits the time. */
-  "update-image": {
-    timeoutMs: UNLIMITED,
-    args: obj({ image: str, auth: maybe(str, "") }),
-    answer: list(str),
-  },
   /** Answers with the HTTP status, 0 for any other answer, and nothing if nothing listens. */
   "update-probe": {
     timeoutMs: 20_000,

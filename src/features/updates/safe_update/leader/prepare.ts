@@ -12,9 +12,8 @@ import { lacksConsent, roomPlan } from "@/src/features/volumes/replace/model/old
 import { replaceOnNodes } from "@/src/features/volumes/replace/calls/replace_steps.ts";
 import { comingSpecs } from "../../job/model/held_deployment.ts";
 import { servicesOf } from "../../job/core/records.ts";
-import { heldImage, imagePull } from "../../job/model/image_pull.ts";
+import { heldImage, imagePull } from "@/src/features/stacks/images/model/early_pull.ts";
 import type { OldVersion } from "../../job/model/update.ts";
-import { UPDATE_CALLS } from "../../job/model/update_calls.ts";
 import {
   callWithin,
   onCheckpoints,
@@ -23,6 +22,7 @@ import {
 } from "../../job/update_run.leader.ts";
 import { checkMounts } from "./check_mounts.ts";
 import { observeOldVersion } from "../../trial/leader/old_version.ts";
+import { ENGINE_IMAGE_CALLS } from "@/src/features/stacks/images/model/engine_image_calls.ts";
 
 const PULL_MS = 30 * 60_000;
 
@@ -93,7 +93,7 @@ async function pullOnNode(
   nodeId: string,
   args: { readonly image: string; readonly auth: string },
 ): Promise<string[]> {
-  const call = UPDATE_CALLS["update-image"];
+  const call = ENGINE_IMAGE_CALLS["update-image"];
   const paths = await callWithin(link, { nodeId, limitMs: PULL_MS }, call, args);
   return paths.map(cleanPath);
 }

@@ -1,6 +1,6 @@
 /**
  * Runs on a node during a safe update, when the leader asks: it sends a test request to a port of a
- * container, reads the end of a container's log, and lists the volumes that an image declares.
+ * container, and reads the end of a container's log.
  */
 import type net from "node:net";
 import tls from "node:tls";
@@ -119,15 +119,4 @@ export async function lastLines(
   const lines = allLines.filter((line, index) => line.trim() && line !== allLines[index - 1]);
   const shown = textFrom(container, lines.join("\n"), { maxChars: SEARCHED_CHARS, hasLines: true });
   return lastWholeLines(shown.split("\n").slice(-LOG_LINES), LOG_CHARS).join("\n");
-}
-
-/** The paths at which an image declares volumes. */
-export async function volumePaths(
-  engine: EngineApi,
-  image: string,
-  signal: AbortSignal,
-): Promise<string[]> {
-  type Image = { readonly Config?: { readonly Volumes?: object | null } };
-  const { Config } = await engineGet<Image>(engine, `/images/${image}/json`, signal);
-  return Object.keys(Config?.Volumes ?? {});
 }

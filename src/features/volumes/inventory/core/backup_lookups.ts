@@ -4,8 +4,30 @@ import type { JobResult, VolumeJob } from "@/src/model/data/volume_backup.ts";
 import type { Volume, VolumePlace } from "@/src/model/data/volume.ts";
 import type { View } from "@/src/model/view.ts";
 import type { BackupSummary, ListedVolume } from "../volume_list.model.ts";
+import type { Tone } from "@/src/model/app_verdict.ts";
+
+/** What the status of an app needs of its stack's backups. */
+export interface StackBackupFacts {
+  /** The volumes and folders that a person has left out. */
+  readonly leftOut: readonly string[];
+  readonly hasLastFailed: boolean;
+  /** The newest backup that has saved data. */
+  readonly newest?: { readonly At: string; readonly Kind: "whole" | "partial" | "damaged" };
+}
 
 export interface BackupLookups {
+  factsOf(view: View, stack: string): StackBackupFacts;
+  /**
+   * When the stack has last started from its backup. Undefined before its first proof.
+   * @param ago makes words such as `2 days ago`
+   */
+  proofOf(
+    view: View,
+    stack: string,
+    ago: (time: string) => string,
+  ): { readonly tone: Tone; readonly text: string } | undefined;
+  /** Whether the stack's last whole backup is known to lack a volume or folder. */
+  lacks(view: View, stack: string, name: string): boolean;
   /** Whether the stack has a schedule, a job or a result of backups. */
   knowsStack(view: View, stack: string): boolean;
   /** What a running job knows beyond its reservation. */

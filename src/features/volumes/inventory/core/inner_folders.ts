@@ -7,10 +7,10 @@ import { currentUses, stackOfUse } from "@/src/core/data/location/current_data.t
 import { placeOn } from "@/src/core/data/location/places.ts";
 import { serviceOfSlot } from "@/src/core/data/location/task_data.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
-import { storedStack, versionsInUse } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import { isFolder, isInside } from "@/src/model/data/task_data.ts";
 import type { Volume, VolumeMove } from "@/src/model/data/volume.ts";
 import type { View } from "@/src/model/view.ts";
+import { stackLookups } from "../../jobs/stack_lookups.model.ts";
 
 type Route = Pick<VolumeMove, "From" | "To">;
 
@@ -31,9 +31,7 @@ function pathIn(view: View, name: string, path: string, nodeId: string): string 
 
 /** The folders of this node from which stacks were deployed. */
 const projectsOn = (view: View, nodeId: string): OwnedFolder[] =>
-  versionsInUse(view).flatMap(({ Stack: owner, Folder }) =>
-    Folder?.Origin?.IsTrusted && Folder.Origin.Node === nodeId ? { path: Folder.Path, owner } : []
-  );
+  stackLookups(view)?.projectsOn(view, nodeId) ?? [];
 
 /** The apps that keep this data on the node, also while they are down. */
 function ownersOf(view: View, volume: Volume | undefined, nodeId: string): string[] {
@@ -42,7 +40,8 @@ function ownersOf(view: View, volume: Volume | undefined, nodeId: string): strin
 }
 
 function dataFoldersOn(view: View, nodeId: string, except: readonly string[]): OwnedFolder[] {
-  const exists = (app: string) => storedStack(view, app) ?? view.byName("service", app);
+  const exists = (app: string) =>
+    stackLookups(view)?.mountsOf(view, app) ?? view.byName("service", app);
   return [...view.all("volume")]
     .filter(({ ID }) => isFolder(ID) && !except.includes(ID))
     .flatMap((volume) => {

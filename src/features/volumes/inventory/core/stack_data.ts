@@ -18,7 +18,6 @@ import { cleanPath, commonMounts, isFolder, writtenSources } from "@/src/model/d
 import type { View } from "@/src/model/view.ts";
 import type { Volume, VolumePlace, VolumeUser } from "@/src/model/data/volume.ts";
 import { isFormerFolder } from "../former_folders.model.ts";
-import { storedStack } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import { placeOn } from "@/src/core/data/location/places.ts";
 import { linkedOut } from "@/src/core/data/location/real_paths.ts";
 import { isReady } from "@/src/core/data/location/reach.ts";
@@ -31,6 +30,7 @@ import {
   isSharedFolder,
   stackOfUse,
 } from "@/src/core/data/location/current_data.ts";
+import { stackLookups } from "../../jobs/stack_lookups.model.ts";
 
 /** One volume or folder on a known node. `place` is its record there; `host` names the node. */
 export type PlacedDataset = Dataset & { readonly place: VolumePlace; readonly host: string };
@@ -197,8 +197,8 @@ export function meantName(
   given: string,
   names: readonly string[],
 ): string {
-  const listed = storedStack(view, stack)?.Data
-    .find(({ Path }) => Path !== undefined && cleanPath(Path) === cleanPath(given));
+  const listed = stackLookups(view)?.mountsOf(view, stack)
+    ?.find(({ Path }) => Path !== undefined && cleanPath(Path) === cleanPath(given));
   const bound = boundVolumes(view);
   const asGiven = isFolder(given) ? cleanPath(given) : given;
   // The candidates are the name itself, the volume with that key, and the folder that the compose
@@ -216,7 +216,7 @@ export function meantName(
 
 /** A stack that is down exists as long as it has data or backups. @throws FleetError not-found */
 export function checkStackExists(view: View, stack: string): void {
-  if (servicesOf(view, stack).length > 0 || storedStack(view, stack)) return;
+  if (servicesOf(view, stack).length > 0 || stackLookups(view)?.mountsOf(view, stack)) return;
   if (backupLookups(view)?.knowsStack(view, stack) || stackDatasets(view, stack).length > 0) return;
   throw new FleetError("not-found", `there is no stack ${stack}: see fleet stack ls`);
 }

@@ -22,24 +22,21 @@ import { replaceOnNodes } from "../../replace/calls/replace_steps.ts";
 import { pullImagesOnTarget, runningTasksWith } from "./pull_images.ts";
 import { refuseOtherNames } from "../../inventory/leader/other_names.ts";
 import type { Passed, VolumeWork } from "../../jobs/volume_work.leader.ts";
-import { inProjectOn, sendEdit } from "@/src/features/stacks/project_files/calls/send_edits.ts";
+import { inProjectOn, sendEdit } from "../../inventory/send_edits.calls.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { findInnerOwner, findStranger } from "../../jobs/find_stranger.calls.ts";
 import { servicesOfProject } from "@/src/model/relations.ts";
-import { findTakenPort } from "@/src/features/stacks/placement/find_taken_port.calls.ts";
+import { findTakenPort } from "@/src/model/ports/find_taken_port.ts";
 import { arrivingParts } from "../core/arriving_parts.ts";
 import { inTheWayText } from "../data_in_the_way.model.ts";
 import type { View } from "@/src/model/view.ts";
-import {
-  leavingFiles,
-  whyFilesStay,
-} from "@/src/features/stacks/project_files/calls/check_files_travel.ts";
 import { leavingServices } from "../core/leaving_services.ts";
 import { checkHostPaths } from "./host_paths.ts";
 import { checkNoReaderLeft } from "../core/left_readers.ts";
 import type { MoveEnd } from "../core/move_ends.ts";
 import { checkStillData } from "../core/move_checks.ts";
 import { checkNoOtherApp, stayingWithProject } from "../../inventory/core/inner_folders.ts";
+import { stackLookups } from "../../jobs/stack_lookups.model.ts";
 
 /**
  * Maximum number of copy passes while the tasks are still running. No further pass follows one that
@@ -153,9 +150,14 @@ async function prepareMove(running: RunningMove): Promise<void> {
 async function refuseOlderFiles(running: RunningMove): Promise<void> {
   const { move: { From, To: to, Stack: stack }, names, store, signal } = running;
   const data = names.map((Name) => ({ Name, NodeID: From }));
-  const files = leavingFiles(store, leavingServices(store, { data, stack, to }), to);
+  const check = stackLookups(store)?.fileCheck(
+    store,
+    leavingServices(store, { data, stack, to }),
+    to,
+  );
+  if (!check) return;
   const read = <T>(look: (view: View) => T) => Promise.resolve(look(store));
-  const [refusal] = await retrying(running, From, () => whyFilesStay(running, files, read, signal));
+  const [refusal] = await retrying(running, From, () => check(running, read, signal));
   if (refusal !== undefined) throw new FleetError("conflict", refusal);
 }
 

@@ -12,7 +12,6 @@ import { isTerminal } from "@/src/model/tasks/task_state.ts";
 import type { Applied, View } from "@/src/model/view.ts";
 import type { Volume, VolumePlace } from "@/src/model/data/volume.ts";
 import { isCopied } from "@/src/core/data/standby/covered_data.ts";
-import { switchesStandby } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 
 /** What the leader can promise about a volume's data on one node. */
 type Standing =
@@ -90,8 +89,6 @@ function canBeReplaced(view: View, volume: Volume, place: VolumePlace): boolean 
 
 /** The ids of the nodes whose anchors this change of the store can affect. */
 export function anchorReach(view: View, change: Applied): string[] {
-  // An app's standby gives its data copies. It is switched rarely, so all nodes are checked.
-  if (switchesStandby(change)) return allNodeIds(view);
   const { op, table, object, previous } = change;
   if (table === "volume") {
     const nodeIds = [...object.Places, ...previous?.Places ?? []].map(({ NodeID }) => NodeID);

@@ -12,11 +12,11 @@ import {
 } from "@/src/model/project_files/packed_files.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
-import { BACKUP_CALLS } from "@/src/features/backups/repository/model/backup_calls.ts";
-import type { StackState } from "@/src/features/backups/records/model/stack_backup.ts";
+import type { StackState } from "../../records/model/stack_backup.ts";
 import type { JobLink } from "@/src/features/volumes/jobs/job_link.calls.ts";
+import { FILE_CALLS } from "@/src/features/stacks/project_files/model/file_calls.ts";
 
-const EDITED = BACKUP_CALLS["project-edited"];
+const EDITED = FILE_CALLS["project-edited"];
 /** Further paths of a stack are not compared. */
 const MAX_PATHS = 100;
 

@@ -7,8 +7,8 @@ import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
 import { nodeName } from "@/src/model/nodes/node.ts";
 import { isInside } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
-import { listedData } from "../../versions/model/stack_lookups.ts";
-import { DATA_CALLS } from "@/src/features/volumes/jobs/data_calls.model.ts";
+import { DATA_CALLS } from "../jobs/data_calls.model.ts";
+import { stackLookups } from "../jobs/stack_lookups.model.ts";
 
 /**
  * Returns those of `names` that a compose file mounts from its project's folder on this node. Paths
@@ -19,7 +19,7 @@ export function inProjectOn(view: View, nodeId: string, names: readonly string[]
   const node = view.get("node", nodeId);
   if (!node) return [];
   // The stacks record the data of their mounts. Only a relative path, such as `./data`, has `Path`.
-  const projectPaths = listedData(view)
+  const projectPaths = (stackLookups(view)?.allMounts(view) ?? [])
     .filter((data) => data.Path && data.Node === nodeName(node))
     .map((data) => data.Source);
   return names.filter((name) => !isInside(name, STACKS_FOLDER) && projectPaths.includes(name));

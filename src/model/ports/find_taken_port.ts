@@ -2,21 +2,17 @@
  * Asks a node whether a program there listens at a port of tasks that may come to it. The scheduler
  * learns of such a program only from a failed start, when the tasks have left their old node.
  */
-import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
-import { THE_AGENT } from "@/src/model/networks/network_problem.ts";
-import { nodeName } from "@/src/model/nodes/node.ts";
-import { portAddresses } from "@/src/model/ports/port_addresses.ts";
-import { enginePorts } from "@/src/model/ports/publishing.ts";
-import type { Task } from "@/src/model/tasks/task.ts";
-import type { View } from "@/src/model/view.ts";
-import {
-  type AskedPort,
-  FIRST_CLIENT_PORT,
-  MAX_ASKED_PORTS,
-  PLACEMENT_CALLS,
-} from "./placement_calls.model.ts";
+import { callNode, type NodeLink } from "../calls/call_node.ts";
+import { THE_AGENT } from "../networks/network_problem.ts";
+import { nodeName } from "../nodes/node.ts";
+import { portAddresses } from "./port_addresses.ts";
+import { enginePorts } from "./publishing.ts";
+import type { Task } from "../tasks/task.ts";
+import type { View } from "../view.ts";
+import { type AskedPort, FIRST_CLIENT_PORT, MAX_ASKED_PORTS } from "./asked_port.ts";
+import { KERNEL_CALLS } from "../calls/kernel_calls.ts";
 
-const CALL = PLACEMENT_CALLS["port-users"];
+const CALL = KERNEL_CALLS["port-users"];
 
 /**
  * A sentence about the first taken port. Undefined also if the node cannot tell.

@@ -8,7 +8,6 @@ import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import { isTerminal } from "@/src/model/tasks/task_state.ts";
 import type { View } from "@/src/model/view.ts";
-import { comingSpecs } from "./held_deployment.ts";
 
 interface ImagePull {
   readonly image: string;
@@ -40,15 +39,6 @@ export function imagePull(view: View, spec: ServiceSpec): ImagePull | undefined 
 /** An image without a digest, or with a platform of its own, is pulled by its task. */
 function canPullEarly(container: Parameters<typeof settingsOf>[0]): boolean {
   return (container?.Image ?? "").includes("@") && !settingsOf(container).platform;
-}
-
-/** The images that safe updates have the node pull now, before it has a task with them. */
-export function imagesToPull(view: View, nodeId: string): string[] {
-  return [...view.all("update")]
-    .flatMap(({ Job }) => Job?.Step === "prepare" ? comingSpecs(Job) : [])
-    .flatMap((spec) => imagePull(view, spec) ?? [])
-    .filter((pull) => pull.nodes.some((node) => node.nodeId === nodeId))
-    .map((pull) => pull.image);
 }
 
 /**
