@@ -7,10 +7,14 @@ export class FakeNft {
   readonly scripts: string[] = [];
 
   readonly patchRuleset = async (script: string): Promise<void> => {
-    const name = /\b(ip6?|inet|bridge) fleet/.exec(script)![0];
-    const parts = script.startsWith("table") ? whole(script) : this.#patched(name, script);
-    if (parts.size > 0) this.tables.set(name, parts);
-    else this.tables.delete(name);
+    const changed = script.startsWith("table")
+      ? [[tableOf(script), whole(script)] as const]
+      : [...Map.groupBy(script.trim().split("\n"), tableOf)]
+        .map(([name, lines]) => [name, this.#patched(name, lines)] as const);
+    for (const [name, parts] of changed) {
+      if (parts.size > 0) this.tables.set(name, parts);
+      else this.tables.delete(name);
+    }
     this.scripts.push(script);
   };
 
@@ -31,10 +35,10 @@ export class FakeNft {
     return parts.length > 0 ? `table ${family} fleet {\n${parts.join("\n")}}\n` : "";
   }
 
-  #patched(table: string, script: string): Map<string, string[]> {
+  #patched(table: string, lines: readonly string[]): Map<string, string[]> {
     assert(this.tables.has(table), `no table ${table}`);
     const parts = structuredClone(this.tables.get(table)!);
-    for (const line of script.trim().split("\n")) {
+    for (const line of lines) {
       const [verb, kind, , , name, ...words] = line.split(" ");
       const kinds = kind === "element" ? ["set", "map"] : [kind === "rule" ? "chain" : kind];
       const keys = kinds.map((one) => `${one} ${name}`);
@@ -54,6 +58,8 @@ export class FakeNft {
     return parts;
   }
 }
+
+const tableOf = (text: string): string => /\b(ip6?|inet|bridge) fleet/.exec(text)![0];
 
 function whole(script: string): Map<string, string[]> {
   const sets = [...script.matchAll(/^ {2}((?:set|map) \S+) (?:.*elements = \{ (.*) \};)?/gm)];

@@ -1,4 +1,8 @@
-import type { Guarded, NodePorts } from "@/src/core/network/firewall/guard_plan.ts";
+import type {
+  FirewallListing,
+  Guarded,
+  NodePorts,
+} from "@/src/core/network/firewall/guard_plan.ts";
 import { type Logger, silentLogger } from "@/src/base/log.ts";
 import type { IpvsService } from "@/src/core/network/balancing/ipvs.ts";
 import type { ObservedState } from "@/src/core/network/observed.ts";
@@ -94,7 +98,11 @@ export function setUp(options: { failures?: number; foreign?: boolean; watch?: C
       return Promise.resolve();
     },
     dataPathMtu: () => Promise.resolve(1500),
-    guardPorts: (_: NodePorts): Promise<Guarded> => Promise.resolve({ forwarded: [], blocked: [] }),
+    guardPorts: (
+      _ports: NodePorts,
+      _signal?: AbortSignal,
+      _recent?: FirewallListing,
+    ): Promise<Guarded> => Promise.resolve({ forwarded: [], blocked: [] }),
     openMesh: () => Promise.resolve(),
   };
   let table: () => NameTable = () => ({ networks: [] });

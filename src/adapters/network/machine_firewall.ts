@@ -2,12 +2,19 @@
 import { FleetError } from "../../base/errors.ts";
 import { isOnPath } from "../../base/installed.ts";
 import {
+  type FirewallListing,
   type Guarded,
+  type GuardPlan,
   type NodePorts,
   planGuards,
 } from "../../core/network/firewall/guard_plan.ts";
 import { dropsAllForwarded, planMesh, planNames } from "../../core/network/firewall/own_rules.ts";
-import { ownerRules, ownersTables, rulesOfPort } from "../../core/network/firewall/port_guard.ts";
+import {
+  ownerRules,
+  ownersTables,
+  rulesOfPort,
+  type Surroundings,
+} from "../../core/network/firewall/port_guard.ts";
 import type { PortRules } from "../../model/ports/guarded_port.ts";
 import { NETWORK_LABEL, type ShownNetwork } from "../../model/networks/network.ts";
 import { type EngineApi, engineGet } from "../docker/engine.ts";
@@ -104,29 +111,50 @@ const outerAddresses = (): string[] =>
   Deno.networkInterfaces().filter(({ name }) => !/^(lo$|docker|br-[\da-f]{12}|fl-\d)/.test(name))
     .map(({ address }) => address);
 
+type Ports = NodePorts & Surroundings;
+
 /**
  * Makes the owner's rules for Docker's ports apply to the ports that do not pass `FORWARD`, and finds
- * the clients that they block. @throws FleetError when iptables rejects a rule
+ * the clients that they block.
+ * @param recent saves a new listing if it has all the rules that the ports need
+ * @throws FleetError when iptables rejects a rule
  */
-export async function ensureGuards(wanted: NodePorts, signal: AbortSignal): Promise<Guarded> {
+export async function ensureGuards(
+  wanted: NodePorts,
+  signal: AbortSignal,
+  recent?: FirewallListing,
+): Promise<Guarded> {
   const all = { ...wanted, addresses: outerAddresses() };
-  const { ports, judged = [] } = wanted;
-  let tables: string[] | undefined;
-  const four = await ensureRules(4, async (filter) => {
-    tables ??= ports.length + judged.length > 0 ? await listOwnersTables(filter, signal) : [];
-    const rules = ownerRules(4, filter, tables);
-    return { ...planGuards(all, rules, filter), rules };
-  }, signal);
-  const six = await ensureRules(
-    6,
-    (filter) => ({ ...planGuards(all, ownerRules(6, filter), filter), filter }),
-    signal,
-  );
-  const families = [four.rules, ownerRules(6, six.filter, tables)];
+  const listing = recent && isGuarded(all, recent) ? recent : await addGuards(all, signal);
+  const { four, six, tables } = listing;
+  const { judged = [] } = wanted;
+  const ipv4Rules = ownerRules(4, four, tables);
+  const families = [ipv4Rules, ownerRules(6, six, tables)];
   const blocked = mayBlock(judged, families, all)
     ? blockedClients(judged, families, all, await listRoutes(signal))
     : [];
-  return { forwarded: four.forwarded, blocked };
+  return { listing, forwarded: planGuards(all, ipv4Rules, four).forwarded, blocked };
+}
+
+const planFour = (ports: Ports, filter: readonly string[], tables: readonly string[]): GuardPlan =>
+  planGuards(ports, ownerRules(4, filter, tables), filter);
+
+const planSix = (ports: Ports, filter: readonly string[]): GuardPlan =>
+  planGuards(ports, ownerRules(6, filter), filter);
+
+const isGuarded = (ports: Ports, { four, six, tables }: FirewallListing): boolean =>
+  planFour(ports, four, tables).commands.length + planSix(ports, six).commands.length === 0;
+
+/** Reads the firewall and corrects fleet's rules in it. Returns the firewall as it is then. */
+async function addGuards(all: Ports, signal: AbortSignal): Promise<FirewallListing> {
+  const hasPorts = all.ports.length + (all.judged?.length ?? 0) > 0;
+  let tables: string[] | undefined;
+  const four = await ensureRules(4, async (filter) => {
+    tables ??= hasPorts ? await listOwnersTables(filter, signal) : [];
+    return { ...planFour(all, filter, tables), filter, tables };
+  }, signal);
+  const six = await ensureRules(6, (filter) => ({ ...planSix(all, filter), filter }), signal);
+  return { four: four.filter, six: six.filter, tables: four.tables };
 }
 
 async function listRoutes(signal: AbortSignal): Promise<Route[]> {

@@ -24,7 +24,11 @@ import { parseAddresses, parseForwarding, parseLinks, parseNeighbours } from "./
 import { batchFailures, batchLines, explain, isDoneAlready } from "./render.ts";
 import { answers } from "./answers.ts";
 import { ensureGuards, ensureMeshOpen } from "./machine_firewall.ts";
-import type { Guarded, NodePorts } from "../../core/network/firewall/guard_plan.ts";
+import type {
+  FirewallListing,
+  Guarded,
+  NodePorts,
+} from "../../core/network/firewall/guard_plan.ts";
 import { followEvents } from "../docker/event_stream.ts";
 import { mtuAt } from "./overlay_support.ts";
 import { maybeMergePackets } from "./merged_packets.ts";
@@ -258,8 +262,8 @@ export class OverlayHost {
     }
   }
 
-  guardPorts(ports: NodePorts, signal: AbortSignal): Promise<Guarded> {
-    return ensureGuards(ports, signal);
+  guardPorts(ports: NodePorts, signal: AbortSignal, recent?: FirewallListing): Promise<Guarded> {
+    return ensureGuards(ports, signal, recent);
   }
 
   /** The engine inserts its rules above fleet's when it starts, and for each new network. */

@@ -92,10 +92,14 @@ export class Draining {
     if (!isBalanced(task) || limitMs === 0 || isForData) return;
     const { clock, logger, isServed } = this.#options;
     const { Labels } = task.ServiceAnnotations ?? {};
+    const pid = status.ContainerStatus?.PID;
     // The same holds for a service's last task, which Compose would stop at once.
     const isAsCompose = followsCompose(Labels) && ownLabel(Labels, DRAIN_LABEL) === undefined;
-    // A removal has no order, so a database must outlast the connections of its app.
-    if (isAsCompose && task.DesiredState !== "remove" && !isServed(task.ServiceID!)) return;
+    if (isAsCompose && !isServed(task.ServiceID!)) {
+      // A removal has no order, so a database must outlast the connections of its app.
+      if (pid && task.DesiredState === "remove") await this.#untilDone(task, pid, limitMs, signal);
+      return;
+    }
     const begun = clock.monotonic();
     if (!await this.#untilOut(task.ID, signal)) {
       logger.log(
@@ -106,7 +110,6 @@ export class Draining {
         },
       );
     }
-    const pid = status.ContainerStatus?.PID;
     if (!pid) return;
     if (!await this.#untilDone(task, pid, limitMs, signal)) return;
     await this.#untilForgotten(task, signal);

@@ -148,3 +148,18 @@ Deno.test("under Compose's rules, only a task that another one can relieve is dr
   assert.equal(await stopsAtOnce(false, {}, "remove"), false);
   assert.equal(await stopsAtOnce(false, { [DRAIN_LABEL]: "5s" }), false);
 });
+
+Deno.test("under Compose's rules, the removal of the last task waits only for its connections", async () => {
+  const ServiceAnnotations = { Name: "db", Labels: { [RULES_LABEL]: "compose" } };
+  const { clock, state, begin } = setUp(
+    { ...balanced(), ServiceAnnotations, DesiredState: "remove" },
+    1,
+  );
+  state.remembered = true;
+  begin();
+  await clock.advance(1_000);
+  assert.equal(state.done, false);
+  state.open = 0;
+  await clock.advance(100);
+  assert.equal(state.done, true);
+});

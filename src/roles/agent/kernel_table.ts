@@ -34,6 +34,10 @@ export async function tryPatch(
   }
 }
 
+/** A patch can neither create nor remove a table. */
+const isPatchable = (before: Table | undefined, after: Table): boolean =>
+  before !== undefined && before.chains.size > 0 && after.chains.size > 0;
+
 /** One nftables table that fleet changes by patches, and checks at audits. One call at a time. */
 export class KernelTable {
   readonly #options: Options;
@@ -46,6 +50,23 @@ export class KernelTable {
     this.#options = options;
   }
 
+  /**
+   * Patches several tables in one transaction, because each call of `nft` waits for the kernel.
+   * Call `write` for each of them afterwards: it does what a patch could not do.
+   */
+  static async patchTogether(
+    options: Options,
+    wanted: ReadonlyMap<KernelTable, Table>,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const changes = [...wanted]
+      .filter(([kernel, table]) => isPatchable(kernel.#table, table))
+      .map(([kernel, table]) => ({ kernel, table, patch: nftPatch(kernel.#table!, table) }))
+      .filter(({ patch }) => patch !== "");
+    if (!await tryPatch(options, changes.map(({ patch }) => patch).join(""), signal)) return;
+    for (const { kernel, table } of changes) kernel.#table = table;
+  }
+
   /** Makes the next write replace the whole table. */
   forget(): void {
     this.#table = this.#checked = undefined;
@@ -54,10 +75,10 @@ export class KernelTable {
   /** Writes only the differences if it can. Returns true if it has written the whole table. */
   async write(table: Table, signal: AbortSignal): Promise<boolean> {
     const before = this.#table;
+    if (before === table) return false;
     const patch = before && nftPatch(before, table);
     if (patch === "") return false;
-    const isPatchable = patch && before.chains.size > 0 && table.chains.size > 0;
-    if (isPatchable && await tryPatch(this.#options, patch, signal)) {
+    if (patch && isPatchable(before, table) && await tryPatch(this.#options, patch, signal)) {
       this.#table = table;
       return false;
     }

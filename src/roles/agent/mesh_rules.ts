@@ -36,6 +36,13 @@ export interface RulesHost extends NftHost {
  */
 const LOOKS_AFTER = 12;
 
+interface Applying {
+  /** Whether the kernel's rules are unknown. */
+  readonly fresh: boolean;
+  readonly audit?: boolean;
+  readonly ports?: MeshPorts | undefined;
+}
+
 /**
  * Configures virtual addresses, published ports and isolation in the kernel, with IPVS or with
  * nftables alone.
@@ -103,12 +110,14 @@ export class MeshRules {
   async apply(
     desired: DesiredState,
     observed: ObservedState,
-    how: { readonly fresh: boolean; readonly audit?: boolean },
+    how: Applying,
     signal: AbortSignal,
   ): Promise<Pick<ObservedState, "ipvs">> {
     this.observe(observed);
     this.#observed = observed;
     const ipvs = observed.ipvs && ipvsServices(desired);
+    const ipv4Rules = this.#ipv4Rules(desired, observed);
+    const ipv6Rules = nftIpv6Rules(desired);
     await this.#writing.run(async () => {
       const isStale = this.#isReweighed;
       this.#isReweighed = false;
@@ -119,9 +128,15 @@ export class MeshRules {
         this.#isRewritten ||= how.audit === true;
       }
       if (how.fresh) this.#table.forget();
-      await this.#applyRules(desired, observed, signal);
+      const tables = new Map([
+        [this.#table, ipv4Rules],
+        [this.#ipv6Table, ipv6Rules],
+        [this.#bridgeTable, nftBridgeRules(desired, how.ports)],
+      ]);
+      await KernelTable.patchTogether({ host: this.#host, logger: this.#logger }, tables, signal);
+      await this.#applyIpv4(ipv4Rules, signal);
     });
-    await this.#applyIpv6(nftIpv6Rules(desired), observed, how, signal);
+    await this.#applyIpv6(ipv6Rules, observed, how, signal);
     await this.#shortenMemory(nftMemoryRules(desired), signal);
     return ipvs ? { ipvs } : {};
   }
@@ -136,13 +151,13 @@ export class MeshRules {
     await this.#writing.run(async () => {
       this.#isReweighed = true;
       if (observed.ipvs) await this.#host.applyIpvs(ipvsServices(desired), signal);
-      await this.#applyRules(desired, observed, signal);
+      await this.#applyIpv4(this.#ipv4Rules(desired, observed), signal);
     }).catch(() => {});
   }
 
   /**
-   * Applies the rules for bridges. Call this after {@link apply}, because load balancing is more
-   * urgent.
+   * Writes and checks the rules for bridges, which {@link apply} only patches. Call this after it,
+   * because load balancing is more urgent.
    */
   async after(
     desired: DesiredState,
@@ -171,7 +186,7 @@ export class MeshRules {
   async #applyIpv6(
     table: Table,
     { hasIpv6Rules }: ObservedState,
-    how: { readonly fresh: boolean; readonly audit?: boolean },
+    how: Applying,
     signal: AbortSignal,
   ): Promise<void> {
     const isWanted = table.chains.size > 0;
@@ -207,12 +222,11 @@ export class MeshRules {
     });
   }
 
-  async #applyRules(
-    desired: DesiredState,
-    observed: ObservedState,
-    signal: AbortSignal,
-  ): Promise<void> {
-    const table = nftRuleset(desired, this.#kind, routedBridges(observed));
+  #ipv4Rules(desired: DesiredState, observed: ObservedState): Table {
+    return nftRuleset(desired, this.#kind, routedBridges(observed));
+  }
+
+  async #applyIpv4(table: Table, signal: AbortSignal): Promise<void> {
     if (!await this.#table.write(table, signal)) return;
     this.#isRewritten = true;
     // What has removed these rules may have removed that table too.

@@ -41,13 +41,14 @@ Deno.test("a kernel that refuses rules on bridges is reported, and the pass cont
   assert.deepEqual(rules.problems, []);
 });
 
-Deno.test("each table gets a patch, and the whole script if the kernel refuses that", async () => {
+Deno.test("the tables share one patch, and each gets its whole script if the kernel refuses that", async () => {
   const written: string[] = [];
   let refuses = false;
   const write = async (script: string): Promise<string> => {
-    const [, isWhole, family] = /^(table)?.*?\b(ip6?|inet|bridge) fleet/.exec(script)!;
+    const isWhole = script.startsWith("table");
+    const families = new Set(script.match(/\b(ip6?|inet|bridge)(?= fleet)/g));
     if (refuses && !isWhole) throw new Error("no such element");
-    written.push(`${isWhole ? "whole" : "patch"} ${family}`);
+    written.push(`${isWhole ? "whole" : "patch"} ${[...families].join(" ")}`);
     return script;
   };
   const host: Partial<RulesHost> = {
@@ -66,7 +67,7 @@ Deno.test("each table gets a patch, and the whole script if the kernel refuses t
   const all = (how: string) => ["ip", "ip6", "inet", "bridge"].map((one) => `${how} ${one}`);
   assert.deepEqual(await pass(1), all("whole"));
   assert.deepEqual(await pass(1), []);
-  assert.deepEqual(await pass(2), all("patch"));
+  assert.deepEqual(await pass(2), ["patch ip ip6 bridge", "patch inet"]);
   refuses = true;
   assert.deepEqual(await pass(3), all("whole"));
 });

@@ -1,5 +1,9 @@
 import type { DesiredNetwork } from "../../core/network/desired_network.ts";
-import type { Guarded, NodePorts } from "../../core/network/firewall/guard_plan.ts";
+import type {
+  FirewallListing,
+  Guarded,
+  NodePorts,
+} from "../../core/network/firewall/guard_plan.ts";
 import type { NameTable } from "../../core/network/names/names.ts";
 import type { ObservedState } from "../../core/network/observed.ts";
 import type { Operation } from "../../core/network/operations.ts";
@@ -44,8 +48,11 @@ export interface NetworkHost extends RulesHost {
   ): Promise<void>;
   /** Turns IPv6 off on the bridge of a sealed network, and lets clients on 127.0.0.1 reach it. */
   sealBridge?(bridge: string): Promise<void>;
-  /** Applies the owner's firewall rules to the ports, and finds the clients that they block. */
-  guardPorts(ports: NodePorts, signal: AbortSignal): Promise<Guarded>;
+  /**
+   * Applies the owner's firewall rules to the ports, and finds the clients that they block. With a
+   * `recent` listing, it reads the firewall only if it must change a rule.
+   */
+  guardPorts(ports: NodePorts, signal: AbortSignal, recent?: FirewallListing): Promise<Guarded>;
   /** Calls `changed` when `openMesh` must run again. Runs until the signal aborts. */
   watchEngineRules?(changed: () => void, signal: AbortSignal): Promise<void>;
 }

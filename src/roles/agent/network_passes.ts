@@ -412,7 +412,8 @@ export class NetworkPasses {
     const newest = this.#loop.wanted();
     const weighed = newest.avoided === picture.avoided ? desired : reweighed(desired, newest);
     const fresh = pass.known === undefined;
-    const inForce = await this.#rules.apply(weighed, observed, { fresh, audit }, signal);
+    const ports = this.#options.bridgePorts?.onMesh;
+    const inForce = await this.#rules.apply(weighed, observed, { fresh, audit, ports }, signal);
     this.#closed = new Set(closedPorts(desired.engineTasks ?? []).map(serverKey));
     this.#relayProblems = relayAll(this.#options.relays, pass.taken);
     await this.#rules.letGo(desired, audit, signal);

@@ -1,6 +1,6 @@
 import { messageOf } from "../../base/errors.ts";
 import { MissingProgram } from "../../base/installed.ts";
-import type { NodePorts } from "../../core/network/firewall/guard_plan.ts";
+import type { FirewallListing, NodePorts } from "../../core/network/firewall/guard_plan.ts";
 import type { NetworkHost } from "./network_host.ts";
 import type { BlockedClients } from "../../model/ports/blocked_clients.ts";
 
@@ -9,6 +9,8 @@ export class PortGuards {
   readonly #host: Pick<NetworkHost, "guardPorts">;
   /** The ports of the last success, as JSON. */
   #guarded: string | undefined;
+  /** The firewall at the last success, and the ports and peers that the node had then. */
+  #last: { readonly listing: FirewallListing; readonly exposed: ReadonlySet<string> } | undefined;
   #forwarded: ReadonlySet<string> = new Set();
   #blocked: readonly BlockedClients[] | undefined;
   #problem: string | undefined;
@@ -27,8 +29,8 @@ export class PortGuards {
   }
 
   /**
-   * Call this before the ports open. It reads the firewall for an `audit` and for other ports than
-   * the last time. Returns the ports that nftables must translate in place of IPVS.
+   * Call this before the ports open. It reads the firewall for an `audit`, a new port and a new
+   * peer, but not when a task of a known port starts or stops. Returns the ports that nftables must translate in place of IPVS.
    */
   async ensure(
     ports: NodePorts,
@@ -37,9 +39,13 @@ export class PortGuards {
   ): Promise<ReadonlySet<string>> {
     const wanted = JSON.stringify(ports);
     if (!audit && wanted === this.#guarded) return this.#forwarded;
-    this.#guarded = undefined;
+    const exposed = exposedBy(ports);
+    const last = this.#last;
+    const recent = !audit && last && exposed.isSubsetOf(last.exposed) ? last.listing : undefined;
+    this.#guarded = this.#last = undefined;
     try {
-      const { forwarded, blocked } = await this.#host.guardPorts(ports, signal);
+      const { listing, forwarded, blocked } = await this.#host.guardPorts(ports, signal, recent);
+      this.#last = listing && { listing, exposed };
       this.#forwarded = new Set(forwarded);
       this.#blocked = blocked;
       [this.#guarded, this.#problem] = [wanted, undefined];
@@ -53,4 +59,12 @@ export class PortGuards {
     }
     return this.#forwarded;
   }
+}
+
+/** One text for each port and each peer. A port keeps its text when the engine takes it over. */
+function exposedBy({ ports, judged = [], peers = [] }: NodePorts): Set<string> {
+  const portTexts = [...ports, ...judged].map(({ protocol, published, target, count = 1 }) =>
+    `${protocol}/${published}+${count}:${target}`
+  );
+  return new Set([...portTexts, ...peers]);
 }

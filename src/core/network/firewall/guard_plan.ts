@@ -37,8 +37,18 @@ export function nodePorts(
   };
 }
 
+/** The owner's firewall as a node has read it. */
+export interface FirewallListing {
+  /** The lines of `iptables -S` and `ip6tables -S`. */
+  readonly four: readonly string[];
+  readonly six: readonly string[];
+  /** The owner's tables of nftables. They are read only for a node with ports. */
+  readonly tables: readonly string[];
+}
+
 /** What a node has found when it has guarded its ports. */
 export interface Guarded {
+  readonly listing?: FirewallListing;
   /** The `serverKey` of each port that nftables must translate in place of IPVS. */
   readonly forwarded: readonly string[];
   readonly blocked: readonly BlockedClients[];
