@@ -3,7 +3,7 @@ import { exists } from "../adapters/host/maybe_file.ts";
 import { ensureShutdownOrder } from "../adapters/host/shutdown_order.ts";
 import { isSetIdForbidden, SET_ID_FORBIDDEN } from "../adapters/host/set_id_bits.ts";
 import { maybeUpdateUnit } from "../adapters/upgrade/old_files/unit.ts";
-import { isPoweringOff, isShuttingDown } from "../adapters/host/machine_state.ts";
+import { isShuttingDown } from "../adapters/host/machine_state.ts";
 import type { ServiceManager } from "../adapters/host/service_manager.ts";
 import { MAX_SHUTDOWN_MS } from "../roles/agent/shutdown.ts";
 import type { Local } from "./node_parts.ts";
@@ -76,8 +76,7 @@ export async function prepareEnd(
   await serviceManager.extendTimeout(MAX_SHUTDOWN_MS);
   const systemctl = mayBeService() ? realSystemctl : undefined;
   if (!await isShuttingDown(systemctl)) return await local.prepareStop?.("agent");
-  const staysOff = await isPoweringOff(systemctl);
-  logger.log("info", "the machine shuts down", { staysOff });
+  logger.log("info", "the machine shuts down");
   await serviceManager.extendTimeout(MAX_SHUTDOWN_MS + END_MARGIN_MS);
-  await local.prepareStop?.("shutdown", staysOff);
+  await local.prepareStop?.("shutdown");
 }

@@ -64,7 +64,7 @@ export async function startAgent(
   parts.local.tasks = runningTasks(agent, own);
   await agent.start();
   parts.local.announceRestart = () => agent.announceRestart();
-  parts.local.prepareStop = (stop, staysOff) => agent.prepareStop(stop, staysOff);
+  parts.local.prepareStop = (stop) => agent.prepareStop(stop);
   parts.local.sessionError = () => agent.sessionError;
   return runningAgent(agent, parts, own, registered.promise);
 }

@@ -31,7 +31,7 @@ export interface Local {
   support?: (signal: AbortSignal) => Promise<OverlaySupport>;
   sessionError?: () => unknown;
   announceRestart?: () => Promise<void>;
-  prepareStop?: (stop: NodeStop, staysOff?: boolean) => Promise<void>;
+  prepareStop?: (stop: NodeStop) => Promise<void>;
 }
 
 /** The parts of the agent's process that its node uses. */

@@ -72,7 +72,6 @@ Deno.test("poweroff under systemd loses no write", (t) =>
       await manager.must("nft delete table inet own");
       await worker.powerOn();
       await worker.until(ROWS, /last\nstart$/);
-      assert.match(await worker.must("journalctl -q -u fleet"), /shuts down.*staysOff\W+true/);
     });
 
     await step("after an upgrade, the agent stops before its VPN and its disk", async () => {

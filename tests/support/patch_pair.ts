@@ -37,7 +37,7 @@ export class PatchPair {
   readonly own: string;
   /** What the source has sent to the target while the data was frozen. */
   bytesInFreeze = 0;
-  readonly #sender: PatchSender;
+  readonly sender: PatchSender;
   readonly #start: StartHelper | undefined;
   readonly #off = new AbortController();
   readonly #helpers: Promise<void>[] = [];
@@ -49,7 +49,7 @@ export class PatchPair {
     this.target = nodes?.target ?? nodeAt(target);
     this.own = `${target}/fleet-volumes`;
     this.#start = start;
-    this.#sender = new PatchSender(start ?? (() => this.#startHere(true)), spoolBytes);
+    this.sender = new PatchSender(start ?? (() => this.#startHere(true)), spoolBytes);
     const readAll = this.source.readAll.bind(this.source);
     this.source.readAll = async (names, quiet, work, signal) => {
       await this.#hooks.beforeFreeze?.();
@@ -64,7 +64,7 @@ export class PatchPair {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.stop();
-    await Promise.all([this.#sender.close(), this.source.close(), ...this.#helpers]);
+    await Promise.all([this.sender.close(), this.source.close(), ...this.#helpers]);
   }
 
   /** Ends all work of both nodes. */
@@ -94,7 +94,7 @@ export class PatchPair {
   ) {
     this.#hooks = hooks;
     const { signal } = this.#off;
-    const offer = { sender: this.#sender, to: "b", checkSource: () => Promise.resolve() };
+    const offer = { sender: this.sender, to: "b", checkSource: () => Promise.resolve() };
     const ticket = await this.source.offerAll(names, quiet, offer, signal);
     const request = {
       parts: names.map((name) => ({ name, continues: true })),

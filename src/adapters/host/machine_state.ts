@@ -22,10 +22,3 @@ export async function isShuttingDown(systemctl: Systemctl | undefined): Promise<
   }
   return true;
 }
-
-/** Whether a shutdown is known to switch the machine off, and not to reboot it. */
-export async function isPoweringOff(systemctl: Systemctl | undefined): Promise<boolean> {
-  if (textOrEmpty(OPENRC_RUNLEVEL_FILE).trim() === "shutdown") return true;
-  const jobs = await systemctl?.("list-jobs", "--no-legend", "poweroff.target", "halt.target");
-  return /\b(poweroff|halt)\.target +start\b/.test(jobs ?? "");
-}

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { isPoweringOff, isShuttingDown } from "./machine_state.ts";
+import { isShuttingDown } from "./machine_state.ts";
 
 /** A systemctl with these outputs, which fails after the last. */
 const answering = (...outputs: (string | undefined)[]) => () => Promise.resolve(outputs.shift());
@@ -10,10 +10,4 @@ Deno.test("only an answer of systemd rules a shutdown out", async () => {
   assert.equal(await isShuttingDown(answering(undefined, "SystemState=stopping\n")), true);
   assert.equal(await isShuttingDown(answering()), true);
   assert.equal(await isShuttingDown(undefined), false);
-});
-
-Deno.test("a machine stays off only if systemd says so", async () => {
-  assert.equal(await isPoweringOff(answering("412 poweroff.target start waiting\n")), true);
-  assert.equal(await isPoweringOff(answering("")), false);
-  assert.equal(await isPoweringOff(answering()), false);
 });

@@ -16,14 +16,6 @@ import { placeOn } from "../data/location/places.ts";
 import type { Transaction } from "../store/transaction.ts";
 import { outlastsManagers } from "../data/failover/lease_terms.ts";
 
-export interface Announcement {
-  readonly stop?: NodeStop;
-  readonly staysOff?: boolean;
-}
-
-export const isStored = (node: Node | undefined, { stop, staysOff }: Announcement): boolean =>
-  node?.Stopping === stop && node?.StaysOff === staysOff;
-
 /**
  * Stores what the node has announced, or without a `stop`, that it is in service again. The stops
  * of the data change in the same transaction. So they are stored before the node gets its answer,
@@ -32,16 +24,15 @@ export const isStored = (node: Node | undefined, { stop, staysOff }: Announcemen
 export function recordNodeStop(
   tx: Transaction,
   nodeId: string,
-  announced: Announcement,
+  stop: NodeStop | undefined,
   nowMs: number,
 ): void {
   const found = tx.get("node", nodeId);
-  if (!found || isStored(found, announced)) return;
-  const { stop, staysOff } = announced;
+  if (!found || found.Stopping === stop) return;
   const copied = [...tx.all("volume")].filter(({ Copies }) => Copies?.length);
   if (stop && copied.length === 0) return;
-  const { Stopping: _stop, StaysOff: _off, ...node } = found;
-  tx.update("node", stop ? { ...node, Stopping: stop, ...(staysOff && { StaysOff: true }) } : node);
+  const { Stopping: _stop, ...node } = found;
+  tx.update("node", stop ? { ...node, Stopping: stop } : node);
   for (const volume of copied) {
     const next = withPlannedStops(tx, volume, nowMs);
     if (next !== volume) tx.update("volume", next);

@@ -11,6 +11,7 @@ import { servicesOfProject } from "../../model/relations.ts";
 import { type Away, type ProjectHome, recordOfProject } from "../../model/stacks/project_home.ts";
 import { stuckMoveOf } from "../../model/stacks/stuck_move.ts";
 import type { View } from "../../model/view.ts";
+import { hasHandedOver } from "../data/failover/handovers.ts";
 import { reservationOf } from "../data/jobs/reservation.ts";
 import { projectData, usedData } from "../data/location/project_data.ts";
 import { isReady } from "../data/location/reach.ts";
@@ -27,7 +28,7 @@ export type Homecoming =
   | { readonly kind: "when-back" }
   /** The home is back. The app returns by itself at `atMs`, or after a job that runs then. */
   | { readonly kind: "soon"; readonly atMs: number }
-  /** Its data has failed over, so a person decides. The home still has the old data. */
+  /** Its data has failed over with a loss, so a person decides. The home still has the old data. */
   | { readonly kind: "after-failover"; readonly isHomeBack: boolean }
   /** Its data has left for a drain that has not begun. */
   | { readonly kind: "not-drained" }
@@ -77,7 +78,7 @@ function homecomingOf(view: View, app: string, stored: ProjectHome, away: Away):
   const home = homeNodeOf(view, away);
   if (!home) return { kind: "home-removed" };
   if (away.AwaitsDrain) return { kind: "not-drained" };
-  if (away.Cause === "loss" && hasDataToBring(view, app, home)) {
+  if (mayHaveOwnWrites(view, app, away) && hasDataToBring(view, app, home)) {
     return { kind: "after-failover", isHomeBack: away.BackSince !== undefined };
   }
   if (away.BackSince === undefined) return { kind: "when-back" };
@@ -85,6 +86,10 @@ function homecomingOf(view: View, app: string, stored: ProjectHome, away: Away):
   if (stuck?.Cause === "return") return { kind: "stuck", problem: stuck.Problem };
   return { kind: "soon", atMs: timeMs(away.BackSince) + steadyMs(stored, away) };
 }
+
+/** Whether the app has left its home in a failover that may have lost writes. */
+export const mayHaveOwnWrites = (view: View, app: string, away: Away): boolean =>
+  away.Cause === "loss" && !hasHandedOver(view, app, away.HomeID);
 
 /** Earlier losses do not delay the return after a drain, unless the home is lost meanwhile. */
 function steadyMs({ Losses }: ProjectHome, away: Away): number {

@@ -30,7 +30,7 @@ const Hello = obj({
   stop: opt(NodeStop),
   isAfterPowerCut: opt(bool),
 });
-const Stopping = obj({ stop: NodeStop, staysOff: opt(bool) });
+const Stopping = obj({ stop: NodeStop });
 const Applied = obj({ sequence: int });
 
 /**

@@ -35,7 +35,7 @@ export type FromAgent =
   /** The agent is about to restart with another version; its containers keep running. */
   | { readonly type: "restarting" }
   /** The agent is about to end. It repeats this until the answer lets it go. */
-  | { readonly type: "stopping"; readonly stop: NodeStop; readonly staysOff?: boolean }
+  | { readonly type: "stopping"; readonly stop: NodeStop }
   /**
    * The node's engine is gone, or the node is leaving the cluster. The node will run no tasks until
    * its next session.

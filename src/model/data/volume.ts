@@ -136,6 +136,11 @@ export const VolumePlace = obj({
     }),
   ),
   /**
+   * Set if a failover has gone on with every write of this data, from its last copy on the node
+   * `To`. All data of that failover has the same `At`. A later use of this data voids the mark.
+   */
+  HandedOver: opt(obj({ To: str, At: str })),
+  /**
    * Set if a standby copy has found a loss in this data, and a failover or a move has used up that
    * copy since. The node `NodeID` keeps the last good copy.
    */

@@ -207,8 +207,6 @@ export const Node = obj({
   Away: opt(bool),
   /** Internal: the stop that the node has announced, until its next agent connects. */
   Stopping: opt(NodeStop),
-  /** Internal: that stop is a `poweroff`, for which the node has given up its lease. */
-  StaysOff: opt(bool),
   /**
    * Internal: the node's right to run tasks whose data can fail over to a copy on another node. It
    * must renew this lease, or stop those tasks.

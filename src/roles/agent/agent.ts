@@ -231,9 +231,9 @@ export class Agent {
   }
 
   /** Announces that the agent ends, and makes a shutdown's last copy. Call `stop` afterwards. */
-  prepareStop(stop: NodeStop, staysOff = false): Promise<void> {
+  prepareStop(stop: NodeStop): Promise<void> {
     this.#powerCuts?.noteEnd();
-    return this.#announcer.run(stop, staysOff);
+    return this.#announcer.run(stop);
   }
 
   /** Closes the session and stops the background loops; containers keep running. */

@@ -108,7 +108,7 @@ export class HeldLease {
 
   /**
    * Leaves no renewal to the next agent, which then needs the leader before it starts a task. So a
-   * copy may take over as soon as a `poweroff` has ended, even if the machine stays on after all.
+   * copy may take over as soon as a shutdown has ended, even if the machine stays on after all.
    */
   endWithAgent(): void {
     this.#endsWithAgent = true;

@@ -104,7 +104,7 @@ export class NodeLeases {
     this.#parts.watchdog?.setDeadlines([]);
   }
 
-  /** Call it before the node announces that it stays off. */
+  /** Call it before the node announces its shutdown. */
   endWithAgent(): void {
     this.#held.endWithAgent();
   }

@@ -41,21 +41,20 @@ export class StopAnnouncer {
   /**
    * Announces that the agent ends. Unless only the agent stops, no task starts from now on, and the
    * tasks with copied data stop for their last copy.
-   * @param staysOff the shutdown is no reboot
    */
-  async run(stop: NodeStop, staysOff: boolean): Promise<void> {
+  async run(stop: NodeStop): Promise<void> {
     const { clock, worker, session, storage } = this.#parts;
     if (this.#stop || (stop === "agent" && !session())) return;
     if (stop !== "agent") {
       // The leader relies on this order: a node that has announced its shutdown starts nothing.
       await worker.close();
-      if (staysOff) this.#parts.giveUpLease();
+      if (stop === "shutdown") this.#parts.giveUpLease();
       if (storage) noteShutdown(storage, clock.now());
     }
     this.#stop = stop;
     await stopInOrder(stop, {
       ...this.#parts,
-      announce: () => this.#announce(stop, staysOff),
+      announce: () => this.#announce(stop),
       tasks: () =>
         worker.tasks().flatMap(({ task, status }) => isTerminal(status.State) ? [] : task),
       stopTask: (id, signal, maxGraceMs) => worker.stopContainer(id, signal, maxGraceMs),
@@ -66,7 +65,7 @@ export class StopAnnouncer {
     this.#onAnswer(answer);
   }
 
-  #announce(stop: NodeStop, staysOff: boolean): Promise<Reply> {
+  #announce(stop: NodeStop): Promise<Reply> {
     const session = this.#parts.session();
     if (!session) return Promise.resolve("silent");
     return new Promise((resolve) => {
@@ -76,7 +75,7 @@ export class StopAnnouncer {
         if (stop === "agent") this.#parts.onPlannedStop();
         resolve(answer);
       };
-      session.send({ type: "stopping", stop, ...(staysOff && { staysOff }) }).catch(() => {});
+      session.send({ type: "stopping", stop }).catch(() => {});
     });
   }
 }

@@ -7,17 +7,13 @@ import type { Meter } from "../../base/meter.ts";
 import type { Random } from "../../base/random.ts";
 import { Semaphore } from "../../base/semaphore.ts";
 import { ensureIngress } from "../../core/control/networks.ts";
-import {
-  type Announcement,
-  answerToStop,
-  isStored,
-  recordNodeStop,
-} from "../../core/control/announced_stops.ts";
+import { answerToStop, recordNodeStop } from "../../core/control/announced_stops.ts";
 import {
   powerCuts,
   stopsAfterOutage,
   storeFinding,
 } from "../../core/data/failover/planned_stops.ts";
+import type { NodeStop } from "../../model/data/planned_stop.ts";
 import { findReach } from "../../core/dispatcher/reach.ts";
 import { type Now, Sessions } from "../../core/dispatcher/sessions.ts";
 import { keepTasks } from "../../core/orchestrator/returned.ts";
@@ -271,7 +267,7 @@ export class DispatcherServer implements LeaderWork {
           ...keepTasks(view, session.nodeId),
           ...this.#sessions.open(view, hello, this.#now()),
         ]);
-        await this.#recordStop(session.nodeId, message);
+        await this.#recordStop(session.nodeId, message.stop);
         if (founder) await this.#foundMesh();
         this.#drains.reset(session.nodeId);
         session.begin();
@@ -288,7 +284,7 @@ export class DispatcherServer implements LeaderWork {
         return;
       case "stopping":
         if (this.#connected.get(session.nodeId) !== session) return;
-        await this.#recordStop(session.nodeId, message);
+        await this.#recordStop(session.nodeId, message.stop);
         session.answerStop(answerToStop(store, session.nodeId));
         return;
       case "away":
@@ -331,11 +327,11 @@ export class DispatcherServer implements LeaderWork {
   }
 
   /** Stores the stop that a node announces. A message without one ends it. */
-  async #recordStop(nodeId: string, announced: Announcement): Promise<void> {
+  async #recordStop(nodeId: string, stop: NodeStop | undefined): Promise<void> {
     const { store, writer, clock } = this.#options;
-    if (isStored(store.get("node", nodeId), announced)) return;
+    if (store.get("node", nodeId)?.Stopping === stop) return;
     await this.#writeLimit.run(() =>
-      writer.write((tx) => recordNodeStop(tx, nodeId, announced, clock.now()), this.#group?.signal)
+      writer.write((tx) => recordNodeStop(tx, nodeId, stop, clock.now()), this.#group?.signal)
     );
   }
 

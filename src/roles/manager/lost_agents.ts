@@ -63,10 +63,20 @@ export class LostAgents {
   async askMissing(view: View, signal: AbortSignal): Promise<void> {
     const { sessions, machineAnswers, clock } = this.#options;
     if (!machineAnswers) return;
-    await sleep(clock, ASK_AFTER_LEADER_CHANGE_MS, signal);
-    await Promise.all(sessions.silent.map((nodeId) => {
-      const node = view.get("node", nodeId);
-      return node?.Status.Addr ? this.ask(node, node.Status.Addr, signal) : undefined;
-    }));
+    const askAfter = async (waitMs: number, isChosen: (node: Node) => boolean) => {
+      await sleep(clock, waitMs, signal);
+      const nodes = sessions.silent.flatMap((nodeId) => view.get("node", nodeId) ?? []);
+      await Promise.all(
+        nodes.filter(isChosen).map((node) =>
+          node.Status.Addr && this.ask(node, node.Status.Addr, signal)
+        ),
+      );
+    };
+    // A machine that has announced its shutdown is probably off, and its apps wait for that news.
+    const isShuttingDown = ({ Stopping }: Node) => Stopping === "shutdown";
+    await Promise.all([
+      askAfter(0, isShuttingDown),
+      askAfter(ASK_AFTER_LEADER_CHANGE_MS, (node) => !isShuttingDown(node)),
+    ]);
   }
 }

@@ -71,8 +71,8 @@ class Cluster extends Machines {
     );
   }
 
-  async shutDown(how: "poweroff" | "reboot" = "poweroff"): Promise<void> {
-    await this.world.passWhile(this.home.node!.prepareStop("shutdown", how === "poweroff"));
+  async shutDown(): Promise<void> {
+    await this.world.passWhile(this.home.node!.prepareStop("shutdown"));
     await this.cutPower();
   }
 
@@ -101,7 +101,7 @@ function test(name: string, body: (cluster: Cluster) => Promise<void>): void {
   });
 }
 
-test("after a poweroff, the last copy takes over at once, with every write", async (c) => {
+test("after a shutdown, the last copy takes over at once, with every write", async (c) => {
   await c.shutDown();
   assert.equal(c.outlook.loss.UpToMs, 0);
   await c.pass(8_000);
@@ -162,12 +162,6 @@ test("a cable that is out for 15 s stops nothing", async (c) => {
   assert.deepEqual(c.home.executor.running(), [container]);
 });
 
-test("a reboot that never ends fails over with every write", async (c) => {
-  await c.shutDown("reboot");
-  await c.pass(MINUTE);
-  c.assertLosslessFailover();
-});
-
 test("the last copy of a shutdown outlasts a change of leader", async (c) => {
   c.world.time.after(100, () => void c.world.managers.elect(true));
   await c.shutDown();
@@ -177,7 +171,7 @@ test("the last copy of a shutdown outlasts a change of leader", async (c) => {
 
 test("machines that shut down together wait for the last copy", async (c) => {
   const shutDown = async (machine: Machine) => {
-    await machine.node!.prepareStop("shutdown", true);
+    await machine.node!.prepareStop("shutdown");
     machine.hasPower = false;
     machine.troubles.add("agent");
     machine.node!.stop(true);
@@ -192,8 +186,7 @@ test("machines that shut down together wait for the last copy", async (c) => {
 });
 
 test("a machine that is back in time continues, and a later power cut fails over", async (c) => {
-  await c.shutDown("reboot");
-  await c.pass(40_000);
+  await c.shutDown();
   c.powerOn();
   await c.pass(20_000);
   assert.equal(c.runsOn?.name, c.home.name);

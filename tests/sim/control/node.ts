@@ -152,8 +152,8 @@ export class SimNode {
   }
 
   /** Lets the agent announce its end, as at SIGTERM. Call {@link stop} afterwards. */
-  async prepareStop(stop: NodeStop, staysOff = false): Promise<void> {
-    await this.#agent?.prepareStop(stop, staysOff);
+  async prepareStop(stop: NodeStop): Promise<void> {
+    await this.#agent?.prepareStop(stop);
   }
 
   /** Stops the agent. Its programs keep running unless `powerLoss` is set. */

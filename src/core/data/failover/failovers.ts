@@ -20,7 +20,7 @@ import {
 import { placeOn } from "../location/places.ts";
 import { hasEveryWrite, stopAfterCopy } from "./last_copies.ts";
 import { MIN_FAILOVER_MS } from "./lease.ts";
-import { hasLeft, hasPoweredOff, hasStopped } from "./stopped_writers.ts";
+import { hasLeft, hasShutDown, hasStopped } from "./stopped_writers.ts";
 import { fitOfTasks } from "../../scheduler/fit.ts";
 import { usersOn } from "../location/node_tasks.ts";
 import { mayBeReplaced, reservationOf } from "../jobs/reservation.ts";
@@ -34,9 +34,6 @@ import { droppedFolders } from "../location/current_data.ts";
 
 /** A machine that has just joined again has this long to report the data that it kept. */
 const REJOIN_MS = 2 * 60_000;
-
-/** A machine that reboots has this long to be back, because only a person brings an app home. */
-export const REBOOT_MS = 45_000;
 
 /** A set whose copies on the node `nodeId` replace its data. */
 export interface Failover {
@@ -229,10 +226,7 @@ function isDownLongEnough(
 ): boolean {
   // A last copy proves that the tasks have stopped.
   const hasLastCopy = () => [...view.all("node")].some(({ ID }) => hasEveryWrite(view, set, ID));
-  if (hasPoweredOff(view, set) && hasLastCopy()) return true;
-  const mayBeRebooting = node.Stopping === "shutdown" &&
-    Math.abs(nowMs - timeMs(node.DownSince)) < REBOOT_MS;
-  if (mayBeRebooting) return false;
+  if (hasShutDown(view, set) && hasLastCopy()) return true;
   if (!hasLeft(node)) return hasStopped(view, set, lapse);
   // A node that has left the cluster removes its tasks by itself, so no lapse is needed.
   return nowMs - timeMs(node.DownSince) >= Math.max(set.plan.TakeOverMs, MIN_FAILOVER_MS);

@@ -31,12 +31,12 @@ export function leasedMs(view: View, { names, from, plan }: CopiedSet): number |
 }
 
 /**
- * Whether the set's node has gone down in a `poweroff`, and has given up its lease for it. Only the
+ * Whether the set's node has gone down in a shutdown, and has given up its lease for it. Only the
  * leader revives that lease, so tasks that have stopped cannot start there unnoticed.
  */
-export function hasPoweredOff(view: View, set: CopiedSet): boolean {
+export function hasShutDown(view: View, set: CopiedSet): boolean {
   const node = view.get("node", set.from);
-  const isOff = node?.Status.State === "down" && node.StaysOff === true;
+  const isOff = node?.Status.State === "down" && node.Stopping === "shutdown";
   return isOff && leasedMs(view, set) !== undefined;
 }
 

@@ -9,7 +9,7 @@ import { type Node, nodeName } from "../../../model/nodes/node.ts";
 import type { ReadyStandby, StandbyFailover } from "../../../model/stacks/standby_state.ts";
 import type { View } from "../../../model/view.ts";
 import type { CopiedSet } from "../failover/copied_sets.ts";
-import { olderFileOfSet, REBOOT_MS } from "../failover/failovers.ts";
+import { olderFileOfSet } from "../failover/failovers.ts";
 import { MIN_FAILOVER_MS, MIN_WITNESSES } from "../failover/lease.ts";
 import { whyNotAutomatic } from "../failover/lease_notes.ts";
 import { hasSignedOff } from "../failover/stopped_writers.ts";
@@ -53,9 +53,8 @@ export function lossOf(
   const node = view.get("node", from ?? "");
   if (node?.Status.State !== "down") return undefined;
   if (failover.Kind !== "automatic") return { Node: nodeName(node) };
-  const wholeMs = node.Stopping === "shutdown"
-    ? Math.max(failover.AfterMs, runsAgainAfterMs(view, REBOOT_MS))
-    : failover.AfterMs;
+  // A last copy takes over without a wait for the lease.
+  const wholeMs = node.Stopping === "shutdown" ? runsAgainAfterMs(view) : failover.AfterMs;
   // A node that signs off is down at once. Any other one was silent before.
   const silentMs = hasSignedOff(node) ? 0 : noticeMs(view);
   // `DownSince` is in the future after the clock was set back.

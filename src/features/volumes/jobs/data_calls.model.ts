@@ -26,7 +26,7 @@ const CopyStates = obj({
 export type CopyStates = Infer<typeof CopyStates>;
 
 /**
- * A volume or folder that moves to a node. `sentAs` names the move in which that node has sent its
+ * A volume or folder that moves to a node. `sentAs` names the move or handover in which that node has sent its
  * own data of this name, if the app has gone on from there.
  */
 const ArrivingPart = obj({ name: DataName, sentAs: opt(str) });
@@ -38,11 +38,12 @@ export type ArrivingPart = Infer<typeof ArrivingPart>;
  * - `spare`: the data is as it was sent, and its app has gone on with it elsewhere.
  * - `unproven`: the same for a project's folder, but a power cut can have hidden a write. So it is
  *   not in the way, and never expires.
+ * - `copied`: the data is as its last standby copy had it. It is not in the way, and never expires.
  * - `edited`: a project's text file has an edit, which a move first tries to send to the service.
  * - `unique`: the files may exist nowhere else.
  */
 const PresentData = list(
-  obj({ name: str, state: oneOf(["none", "spare", "unproven", "edited", "unique"]) }),
+  obj({ name: str, state: oneOf(["none", "spare", "unproven", "copied", "edited", "unique"]) }),
 );
 export type PresentData = Infer<typeof PresentData>;
 
@@ -128,11 +129,12 @@ export const DATA_CALLS = callTable({
   "data": { timeoutMs, args: obj({ folders: texts }), answer: list(NodeData) },
   /**
    * Lets another node fetch the data once, with the ticket in the answer. `strangers` are the
-   * containers that use the data and are no tasks. `to` is the id of the other node.
+   * containers that use the data and are no tasks. `to` is the id of the other node, and `as` has
+   * the names under which it keeps the data, if they are others.
    */
   "data-offer": {
     timeoutMs,
-    args: obj({ names, quiet, to: str }),
+    args: obj({ names, quiet, to: str, as: opt(list(DataName)) }),
     answer: obj({ ...ticket, sizes: list(int), strangers: list(str) }),
     isVerbatim: true,
   },
@@ -210,6 +212,15 @@ export const DATA_CALLS = callTable({
     timeoutMs,
     args: obj({ parts: list(ArrivingPart) }),
     answer: PresentData,
+  },
+  /**
+   * Compares the data with its last standby copy to the node `to`, and notes each unchanged part as
+   * sent. After a boot, that reads all files.
+   */
+  "data-compare": {
+    timeoutMs: UNLIMITED,
+    args: obj({ names, to: str, sentAs: str }),
+    answer: noAnswer,
   },
   /** The other names of the same data. */
   "data-aliases": {

@@ -37,7 +37,7 @@ export class VolumeWork {
    * @throws FleetError unavailable, conflict
    */
   async pass(
-    { names, as = names, from, to, store, quiet, at }: Pass,
+    { names, as, from, to, store, quiet, at }: Pass,
     signal: AbortSignal,
     onBytes: (bytes: number, total: number) => void = () => {},
   ): Promise<Passed> {
@@ -46,11 +46,11 @@ export class VolumeWork {
       this.options,
       from,
       DATA_CALLS["data-offer"],
-      { names, quiet, to },
+      { names, quiet, to, ...(as && { as }) },
       { signal },
     );
     const total = sizes.reduce((sum, bytes) => sum + bytes, 0);
-    const parts = as.map((name) => ({ name, ...this.#heldCopy(name, from, to) }));
+    const parts = (as ?? names).map((name) => ({ name, ...this.#heldCopy(name, from, to) }));
     const last = at === undefined ? {} : { at, from };
     const query = { parts, store, address: this.#addressOf(from), ...ticket, ...last };
     const { Bytes, Labels, PauseMs, Lost = [], WasIdle, Patch } = await callNode(

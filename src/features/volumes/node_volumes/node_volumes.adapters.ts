@@ -29,6 +29,8 @@ interface PatchOffer {
   readonly sender: PatchSender;
   /** The id of the other node. */
   readonly to: string;
+  /** The names under which it keeps the data, if they are others. */
+  readonly as?: readonly string[] | undefined;
   /** Fails unless the node still has the real data. A patch can reach its freeze after hours. */
   readonly checkSource: (signal: AbortSignal) => Promise<void>;
 }
@@ -155,7 +157,7 @@ export class NodeVolumes {
     }
     const parts = data.map(({ folder, labels }) => ({ path: folder, labels }));
     const ticket = await this.listener.admit((connection) =>
-      patch.sender.send(connection, { to: patch.to, own, parts, quiet, quietly })
+      patch.sender.send(connection, { to: patch.to, as: patch.as, own, parts, quiet, quietly })
     );
     const strangers = users.filter(({ isTask }) => !isTask).map(({ name }) => name);
     return { ...ticket, sizes, strangers };

@@ -33,6 +33,7 @@ import { Checkpoints } from "../checkpoints/adapters/checkpoints.ts";
 import { applyEdit, noteCommon, readEdit } from "../set_aside/adapters/left_files.ts";
 import { CHECKPOINT_CALLS } from "../checkpoints/checkpoint_calls.model.ts";
 import { keepMovedData } from "../set_aside/adapters/entries.ts";
+import { noteUnchanged } from "../moves/adapters/handed_over.ts";
 import { leave, noteAllSent } from "../moves/adapters/moved_away.ts";
 import type { Sources } from "../request_sources.adapters.ts";
 import { replaceCalls } from "./replace_calls.ts";
@@ -191,6 +192,8 @@ export class OwnVolumes {
       "moved-keep": async ({ name }, { signal }) =>
         keepMovedData(await volumes.engine.ownFolder(signal), name),
       "data-present": ({ parts }, { signal }) => volumes.received.presentData(parts, signal),
+      "data-compare": (handover, { signal }) =>
+        noteUnchanged(volumes, this.#patches, handover, signal),
       "data-aliases": ({ name, folders }, { signal }) =>
         volumes.data.aliases(name, folders, signal),
       "data-mounts": async ({ names }, { signal }) => {
@@ -216,12 +219,12 @@ export class OwnVolumes {
       },
       "copy-state": ({ names, examines }, { signal }) =>
         volumes.received.copyStates(names, examines, signal),
-      "data-offer": async ({ names, quiet, to }, { signal }) => {
+      "data-offer": async ({ names, quiet, to, as }, { signal }) => {
         const checkSource = (open: AbortSignal) => this.guard.checkSource(names, open);
         await checkSource(signal);
         // `unused` marks the last pass of a move, for which the data's tasks must have stopped.
         if (quiet === "unused") this.guard.checkUnused(names);
-        const patch = { sender: this.#patches, to, checkSource };
+        const patch = { sender: this.#patches, to, as, checkSource };
         return await volumes.offerAll(names, quiet, patch, signal);
       },
       "data-fetch": (args, { signal, say }) => this.#fetch(args, say, signal),

@@ -31,6 +31,7 @@ export interface Saved extends Snapshot {
 /** The parts of a machine that its answers need. */
 export interface Host {
   readonly name: string;
+  readonly node?: { readonly id: string } | undefined;
   readonly disk: Disk;
   readonly executor: FakeExecutor;
   readonly isReachable: boolean;
@@ -65,6 +66,7 @@ const ANSWERS: Readonly<Record<string, (request: Request) => unknown>> = {
   "data-sent": noteSent,
   "data-present": ({ machine, query }) =>
     presentData(machine, decodeArgs(DATA_CALLS["data-present"], query).parts),
+  "data-compare": compare,
   "moved-keep": nothing,
   "data-adopted": ({ machine: { disk }, query, name }) =>
     disk.adopted.get(`incoming ${name}`) === query.get("at"),
@@ -223,6 +225,7 @@ async function fetchData(request: Request) {
       if (source.disk.emptied.has(name) && GoodAt && !disk.losses.has(name)) {
         disk.losses.set(name, { Name: name, Kind: "emptied", GoodAt });
       }
+      source.disk.copied.set(`${name} ${request.machine.node?.id}`, history);
       disk.copies.set(name, history);
       disk.copyTimes.set(name, query.get("at")!);
     } else disk.received.set(`${store} ${name}`, history);
@@ -235,6 +238,15 @@ async function fetchData(request: Request) {
 
 function noteSent({ machine: { disk }, query }: Request): void {
   for (const name of namesOf(query)) disk.sent.set(name, query.get("move")!);
+}
+
+function compare({ machine: { disk }, query }: Request): void {
+  const { names, to, sentAs } = decodeArgs(DATA_CALLS["data-compare"], query);
+  for (const name of names) {
+    const isUnchanged = disk.dirs.get(name)?.history === disk.copied.get(`${name} ${to}`);
+    if (isUnchanged) disk.sent.set(name, sentAs);
+    else disk.sent.delete(name);
+  }
 }
 
 function presentData({ disk }: Host, parts: readonly ArrivingPart[]): PresentData {

@@ -24,6 +24,8 @@ export class Disk {
   readonly adopted = new Map<string, string>();
   /** The last move that has sent each volume or folder to another machine. */
   readonly sent = new Map<string, string>();
+  /** What the last standby copy has sent, by `NAME NODE`. */
+  readonly copied = new Map<string, History>();
   /** The folders whose file system is not mounted, by path. */
   readonly unmounted = new Map<string, Dir>();
 

@@ -129,6 +129,17 @@ export const CASES: Readonly<Record<string, Partial<PromiseOptions>>> = {
   "after a rollback, that copy is also offered if only the disk dies": {
     events: ["dead disk right after a rollback"],
   },
+  "an app leaves a machine that reboots, and returns by itself": {
+    apps: [{ ...SHOP, data: "both" }],
+    length: 2,
+    events: ["reboot"],
+  },
+  "an app does not return to data that has changed": { events: ["reboot, and a write at home"] },
+  "an app does not return after a later failover that has lost writes": {
+    machines: 5,
+    managers: 5,
+    events: ["reboot, and a power cut of the standby"],
+  },
   "a shutdown of all machines loses nothing": { events: ["all shut down"] },
   "the data that a move has set aside does not expire while the new machine is lost": {
     apps: [{ ...SHOP, standby: undefined }],

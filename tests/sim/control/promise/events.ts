@@ -13,6 +13,7 @@ import {
   type Promised,
   promisesAbout,
 } from "./promises.ts";
+import { reboot, rebootAndPowerCut, rebootAndWrite } from "./reboots.ts";
 import { followAdvice, replaceMachine } from "./repair.ts";
 import type { World } from "./world.ts";
 
@@ -50,6 +51,9 @@ export const EVENTS: Readonly<Record<string, Event>> = {
   "boot without Docker's disk": { weight: 2, happen: bootWithoutDisk },
   "boot without a volume": { weight: 0, happen: bootWithoutVolume },
   "shutdown": { weight: 3, meetsJobs: true, happen: shutdown },
+  "reboot": { weight: 0, happen: reboot },
+  "reboot, and a write at home": { weight: 0, happen: rebootAndWrite },
+  "reboot, and a power cut of the standby": { weight: 0, happen: rebootAndPowerCut },
   "drain": { weight: 2, meetsJobs: true, happen: drain },
   "stop, then a power cut": { weight: 1, happen: stopThenPowerCut },
   "the others shut down": { weight: 2, happen: othersShutDown },

@@ -30,6 +30,7 @@ import type { Managers, Member } from "../managers.ts";
 import type { Repository } from "./repository.ts";
 
 const MAX_STOP_MS = 2_000;
+const POWERS_OFF_MS = 200;
 const CRASH_AFTER_MS = 3_000;
 const ROUTER_ADDRESS = "203.0.113.1";
 
@@ -265,7 +266,10 @@ export class Machine {
     if (!this.hasPower) return;
     this.world.trace(`${this.name} shuts down`);
     const programs = this.executor.running().map((taskId) => this.executor.programs.get(taskId)!);
-    await this.node.prepareStop("shutdown", true);
+    await this.node.prepareStop("shutdown");
+    // The agent closes its connections before the power goes.
+    this.node.stop();
+    await sleep(this.world.time, POWERS_OFF_MS);
     await this.losePower();
     for (const program of programs) program.exit = { code: 143, interrupted: true };
   }

@@ -2,6 +2,7 @@
 import { keepsData } from "@/src/core/data/location/project_data.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { causeOfArrival, homeNodeOf } from "@/src/core/scheduler/away.ts";
+import { mayHaveOwnWrites } from "@/src/core/scheduler/homecoming.ts";
 import { isAllowedOn } from "@/src/core/scheduler/project_home.ts";
 import { servicesOfProject } from "@/src/model/relations.ts";
 import type { Away } from "@/src/model/stacks/project_home.ts";
@@ -25,6 +26,7 @@ export function homeNews({ object, previous }: Applied<"stack">, view: View): Ne
 
 function kindOfAbsence(view: View, app: string, away: Away): News["Kind"] {
   if (away.Cause === "drain") return "away-drain";
+  if (!mayHaveOwnWrites(view, app, away)) return "away-loss";
   const home = homeNodeOf(view, away);
   // Data that begins on the new node keeps the app there too, although it has no record yet.
   const hasData = servicesOfProject(view, app)

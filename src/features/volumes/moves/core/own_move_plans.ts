@@ -12,7 +12,7 @@ import { projectData } from "@/src/core/data/location/project_data.ts";
 import { isAvailable } from "@/src/core/scheduler/filters.ts";
 import { fitOfApp } from "@/src/core/scheduler/fit.ts";
 import { straysOf } from "@/src/core/scheduler/gathering.ts";
-import { hasDataToBring, moveCommand } from "@/src/core/scheduler/homecoming.ts";
+import { hasDataToBring, mayHaveOwnWrites, moveCommand } from "@/src/core/scheduler/homecoming.ts";
 import { isAllowedOn, lastNode } from "@/src/core/scheduler/project_home.ts";
 import { Transaction } from "@/src/core/store/transaction.ts";
 import { getsAgentSocket } from "@/src/model/containers/bind_settings.ts";
@@ -64,10 +64,10 @@ export function planDrainMove(planning: Planning, stack: string, from: string): 
   return firstRefusal ?? { kind: "refused", problem: "no other node is active" };
 }
 
-/** Whether the app has left this node in a failover, so that its earlier data is still there. */
+/** Whether the app has left this node in a failover, and its data there may have writes of its own. */
 function isHomeWithOldData(view: View, stack: string, node: Node): boolean {
   const away = recordOfProject(view, stack)?.Away;
-  return away?.Cause === "loss" && node.ID === away.HomeID;
+  return node.ID === away?.HomeID && mayHaveOwnWrites(view, stack, away);
 }
 
 function oldDataRefusal(stack: string, home: Node): MovePlan {

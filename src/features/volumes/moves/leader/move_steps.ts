@@ -27,7 +27,7 @@ import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { findInnerOwner, findStranger } from "../../jobs/find_stranger.calls.ts";
 import { servicesOfProject } from "@/src/model/relations.ts";
 import { findTakenPort } from "@/src/model/ports/find_taken_port.ts";
-import { arrivingParts } from "../core/arriving_parts.ts";
+import { arrivingParts, handoversToCheck } from "../core/arriving_parts.ts";
 import { inTheWayText } from "../data_in_the_way.model.ts";
 import type { View } from "@/src/model/view.ts";
 import { leavingServices } from "../core/leaving_services.ts";
@@ -168,6 +168,9 @@ const sparesUnique = ({ move }: RunningMove): boolean => move.Cause !== undefine
 async function refuseDataInTheWay(running: RunningMove): Promise<void> {
   if (!sparesUnique(running)) return;
   const { work, move, names } = running;
+  for (const handover of handoversToCheck(running.store, names, move.To)) {
+    await callWithRetries(running, move.To, DATA_CALLS["data-compare"], handover);
+  }
   const parts = arrivingParts(work.options.store, names, move.To);
   const call = DATA_CALLS["data-present"];
   const inTheWay = namesInTheWay(await callWithRetries(running, move.To, call, { parts }));

@@ -18,6 +18,20 @@ export interface SendJob {
   readonly spoolBytes: number;
 }
 
+/** The agent's message to a helper that compares the source with its index. It needs no target. */
+export interface CompareJob {
+  readonly role: "compare";
+  readonly index: string;
+  readonly paths: readonly string[];
+}
+
+/** The result of a {@link CompareJob}, in the order of its paths. */
+export interface Compared {
+  readonly unchanged: readonly boolean[];
+}
+
+export type HelperJob = SendJob | ReceiveJob | CompareJob;
+
 /** One volume or folder on the target. */
 export interface ReceivedPart {
   /** How messages name it. */

@@ -2,20 +2,28 @@
 import type { Duplex } from "@/src/base/duplex.ts";
 import { Channel } from "../../transfer/adapters/framed_channel.ts";
 import { failureOf } from "./frames.ts";
-import type { ReceiveJob, SendJob } from "./jobs.ts";
+import type { HelperJob } from "./jobs.ts";
 import { Line } from "./line.ts";
 
 export async function serveJob(connection: Duplex): Promise<void> {
   const channel = new Channel(connection);
   const line = new Line(channel);
   try {
-    const job = await line.fromAgent<SendJob | ReceiveJob>();
-    const result = job.role === "send"
-      ? await (await import("./source/send_patch.ts")).sendPatch(job, line)
-      : await (await import("./target/receive_patch.ts")).receivePatch(job, line);
+    const result = await run(await line.fromAgent<HelperJob>(), line);
     await line.tell({ result: result ?? {} });
   } catch (error) {
     await line.tell(failureOf(error));
   }
   await channel.untilClosed();
+}
+
+async function run(job: HelperJob, line: Line): Promise<object | void> {
+  switch (job.role) {
+    case "send":
+      return await (await import("./source/send_patch.ts")).sendPatch(job, line);
+    case "receive":
+      return await (await import("./target/receive_patch.ts")).receivePatch(job, line);
+    case "compare":
+      return await (await import("./source/compare_with_index.ts")).compareWithIndex(job, line);
+  }
 }

@@ -14,15 +14,17 @@ export async function judgePresentData(
   signal: AbortSignal,
 ): Promise<PresentData[number]["state"]> {
   if (!exists(path)) return "none";
-  const edit = staysInProject(ownFolder, name) ? readEdit(ownFolder, name, path) : undefined;
+  const note = lastSent(ownFolder, name);
+  const sent = note?.move === sentAs ? note : undefined;
+  const isText = staysInProject(ownFolder, name) && !sent?.isCopied;
+  const edit = isText ? readEdit(ownFolder, name, path) : undefined;
   if (edit?.isText) return edit.text === undefined ? "spare" : "edited";
   const areas = await areasOf({ targets: [{ name, path, from: path }], keptLinks: [] }, signal);
   // No move changes a read-only area.
   if (!await hasFile(areas.filter(({ isReadOnly }) => !isReadOnly), signal)) return "none";
-  const sent = lastSent(ownFolder, name);
-  if (sentAs === undefined || sent?.move !== sentAs) return "unique";
+  if (!sent) return "unique";
   const state = await stateSinceSent(ownFolder, name, path);
-  if (state === "unchanged") return "spare";
+  if (state === "unchanged") return sent.isCopied ? "copied" : "spare";
   // Most drains are for a reboot, after which the app must still return to its project.
   const hasStayed = !!sent.stayingBirth && sent.stayingBirth === birthOf(await Deno.stat(path));
   return state === "unproven" && hasStayed ? "unproven" : "unique";

@@ -6,6 +6,7 @@ import { MeasuredCommand } from "@/src/adapters/host/progress.ts";
 import { exists } from "../../disks/adapters/folders.ts";
 import { mountingOf } from "../../disks/adapters/mountings.ts";
 import { keyOf, readNote, writeNote } from "../../disks/adapters/own_folder.ts";
+import { literal } from "../../disks/adapters/walk.ts";
 import { WORK_PATTERNS } from "../../disks/adapters/work_folder_names.ts";
 
 const sentNotePath = (ownFolder: string, name: string): string =>
@@ -19,7 +20,7 @@ const stampPath = (ownFolder: string, name: string): string =>
   `${sentNotePath(ownFolder, name)}@began`;
 
 export interface Sent {
-  /** The move's id. */
+  /** The id of the move, or of the handover. */
   readonly move: string;
   /** The time that names all data that the move sets aside. */
   readonly at: string;
@@ -30,6 +31,8 @@ export interface Sent {
   readonly path?: string | undefined;
   /** The folder's birth, if the data stays with a project. It tells the folder from another disk's. */
   readonly stayingBirth?: string | undefined;
+  /** Set if a last standby copy has sent the data, and no move. */
+  readonly isCopied?: boolean;
 }
 
 /** Marks the beginning of the last pass, which can miss a later write by a program of the host. */
@@ -70,7 +73,10 @@ async function hasNewerEntry(path: string, stamp: string): Promise<boolean> {
   const skipWorkFolders = WORK_PATTERNS.flatMap((pattern) => ["-name", pattern, "-prune", "-o"]);
   // A file's ctime also changes when another of its hard links is set aside. So a file with several
   // links counts only if its mtime is newer too.
-  const isRealChange = ["(", "-type", "d", "-o", "-links", "1", "-o", "-newer", stamp, ")"];
+  const isSingleFile = ["!", "-type", "d", "-links", "1"];
+  // The same holds for the top folder, whose ctime changes when it gets a work folder.
+  const isInnerFolder = ["-type", "d", "!", "-path", literal(path)];
+  const isRealChange = ["(", ...isInnerFolder, "-o", ...isSingleFile, "-o", "-newer", stamp, ")"];
   const args = [path, ...skipWorkFolders, "-cnewer", stamp, ...isRealChange, "-print", "-quit"];
   const { success, stdout } = await new MeasuredCommand("find", { args, stderr: "null" }).output();
   return !success || stdout.length > 0;

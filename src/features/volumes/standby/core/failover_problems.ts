@@ -26,6 +26,7 @@ interface RecentFailover {
   readonly to: string | undefined;
   /** The sentence that says how much was lost. */
   readonly loss: string;
+  readonly hasEveryWrite: boolean;
 }
 
 /** By the names of the apps that run on the copy of a recent failover. */
@@ -40,7 +41,8 @@ export function recentFailovers(view: View, nowMs: number): Map<string, RecentFa
         const app = appOf(view, task) ?? name;
         const known = byApp.get(app);
         if (!flaw?.isCopy || (known && known.copyAt <= FromCopy.At)) continue;
-        byApp.set(app, { app, name, copyAt: FromCopy.At, to: FromCopy.To, loss: flaw.Problem });
+        const { At: copyAt, To: to, HasEveryWrite: hasEveryWrite = false } = FromCopy;
+        byApp.set(app, { app, name, copyAt, to, loss: flaw.Problem, hasEveryWrite });
       }
     }
   }
@@ -73,8 +75,11 @@ export function dismissFailover(
 
 /** Once an app's home is back, the problem `app-away` takes over, because a person can act. */
 export function failoverProblems(view: View, nowMs: number): Problem[] {
-  return [...recentFailovers(view, nowMs).values()].flatMap(({ app, name, to, loss }) => {
+  return [...recentFailovers(view, nowMs).values()].flatMap((failover) => {
+    const { app, name, to, loss, hasEveryWrite } = failover;
     const state = homeStateOf(view, app);
+    // An app that is back after a reboot of its home leaves nothing to tell.
+    if (hasEveryWrite && state.kind === "at-home") return [];
     const homecoming = state.kind === "away" ? state.homecoming : undefined;
     if (homecoming?.kind === "after-failover" && homecoming.isHomeBack) return [];
     const toNode = to === undefined ? "" : ` to ${to}`;

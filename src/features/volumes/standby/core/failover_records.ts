@@ -19,6 +19,7 @@ import { hasLeft, hasStopped } from "@/src/core/data/failover/stopped_writers.ts
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { lossToKeep } from "@/src/core/data/failover/emptied_copies.ts";
 import { busyVolume, isLostForGood } from "@/src/core/data/failover/failovers.ts";
+import { type Handover, withoutHandovers } from "@/src/core/data/failover/handovers.ts";
 import { hasEveryWrite, stopAfterCopy } from "@/src/core/data/failover/last_copies.ts";
 import { withPlace } from "@/src/core/data/location/uses.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";
@@ -53,14 +54,32 @@ export function beginFailover(
   const copy = { names: set.names, at: copyTimes.toSorted().at(-1)! };
   for (const feature of controlFeatures(tx)) feature.beforeFailover?.(context, copy);
   const To = nameOfNode(tx, nodeId);
+  const handover = loss.HasEveryWrite && newHandover(tx, request, nowMs);
   for (const [index, volumeName] of set.names.entries()) {
     const volume = findVolume(tx, volumeName);
     // Users are warned that the writes between the copy's time `At` and `LostAt` are missing.
     const FromCopy = { At: copyTimes[index]!, To, LostAt: timeText(nowMs), ...loss };
     const place = placeForCopy(volume, { from: set.from, to: nodeId, nowMs }, FromCopy);
-    tx.update("volume", withPlace(volume, place));
+    const marked = handover ? withHandover(volume, set.from, handover) : withoutHandovers(volume);
+    tx.update("volume", withPlace(marked, place));
   }
   return null;
+}
+
+/** Undefined if the data's node is ready: its app has then left for a fault, or by a command. */
+function newHandover(
+  view: ControlContext["tx"],
+  { set, nodeId }: FailoverRequest,
+  nowMs: number,
+): Handover | undefined {
+  if (isReady(view, set.from)) return undefined;
+  const times = set.names.map((name) => timeOfUse(findVolume(view, name), nowMs));
+  return { To: nodeId, At: times.sort().at(-1)! };
+}
+
+function withHandover(volume: Volume, nodeId: string, HandedOver: Handover): Volume {
+  const place = placeOn(volume, nodeId);
+  return place ? withPlace(volume, { ...place, HandedOver }) : volume;
 }
 
 interface FailoverRequest {

@@ -86,12 +86,14 @@ export class Failovers {
     this.#cancelLook = this.#work.options.clock.after(Math.ceil(ms), () => this.#look(signal));
   }
 
-  /** Begins a failover as soon as a machine is switched off, and notes the removal of running nodes. */
+  /** Begins a failover as soon as a machine has shut down, and notes the removal of running nodes. */
   #onNodeChanges(changes: readonly Applied[], signal: AbortSignal): void {
     const { clock } = this.#work.options;
     for (const { op, table, object } of changes) {
       if (table !== "node") continue;
-      if (object.Status.State === "down" && object.StaysOff) this.#lookAfter(0, signal);
+      const hasShutDown = object.Status.State === "down" && object.Stopping === "shutdown";
+      // A last copy needs no lapse, whose measurement would first wait for the silent machine.
+      if (hasShutDown) clock.after(0, () => this.#startDueFailovers(new Map(), signal));
       if (op !== "remove" || object.Status.State === "down") continue;
       this.#stopsUntil.set(object.ID, clock.monotonic() + REMOVED_MS);
     }
@@ -100,6 +102,7 @@ export class Failovers {
   /** @param lapses by node id, the proof that a lease has run out */
   #startDueFailovers(lapses: ReadonlyMap<string, Lapse>, signal: AbortSignal): void {
     const { store, clock, perform } = this.#work.options;
+    if (signal.aborted) return;
     for (const [id, ms] of this.#stopsUntil) {
       if (ms <= clock.monotonic()) this.#stopsUntil.delete(id);
     }

@@ -14,7 +14,7 @@ import {
   partnerOf,
   throwIfFailure,
 } from "../frames.ts";
-import type { ReceiveJob, Request, SendJob } from "../jobs.ts";
+import type { HelperJob, Request } from "../jobs.ts";
 import { duplexOf } from "../stream_duplex.ts";
 
 /** A helper whose line has ended may take this long to note what it has done. */
@@ -48,14 +48,14 @@ export const helperStarter = (own: { command: string; args: string[] }): StartHe
 
 export interface HelperRun {
   readonly start: StartHelper;
-  readonly job: SendJob | ReceiveJob;
-  /** The connection to the other node. */
-  readonly peer: Channel;
+  readonly job: HelperJob;
+  /** The connection to the other node, if the job has one. */
+  readonly peer?: Channel;
   readonly answer?: (request: Request) => Promise<object> | object;
   /** Gets the size of each frame from the other node. */
   readonly onBytes?: (count: number) => void;
   /** Runs while the helper's work advances. */
-  readonly onProgress: () => void;
+  readonly onProgress?: () => void;
   /** Runs at once when the job has failed, while the helper may still be ending. */
   readonly onFailure?: (error: unknown) => void;
   readonly signal: AbortSignal;
@@ -76,8 +76,8 @@ export async function runHelper<Result>(run: HelperRun): Promise<Result> {
     either.addEventListener("abort", () => reject(either.reason), { once: true });
   });
   own.onProgress = () => {
-    run.onProgress();
-    peer.sendProgress();
+    run.onProgress?.();
+    peer?.sendProgress();
   };
   void own.sendBytes(frameFor("agent", [encodeMessage(run.job)]));
   const inbound = passInbound(run, own, either);
@@ -100,7 +100,7 @@ async function passInbound(
   signal: AbortSignal,
 ): Promise<void> {
   try {
-    while (true) {
+    while (peer) {
       const frame = await peer.receiveBytes(signal);
       if (partnerOf(frame) !== "peer") {
         throw new FleetError("invalid", "the other node speaks no patch");
@@ -117,8 +117,8 @@ async function passOutbound<Result>({ peer, answer }: HelperRun, own: Channel): 
   while (true) {
     const frame = await own.receiveBytes();
     if (partnerOf(frame) === "peer") {
-      peer.signal.throwIfAborted();
-      await peer.sendBytes(frame);
+      peer!.signal.throwIfAborted();
+      await peer!.sendBytes(frame);
       continue;
     }
     const message = messagesIn(frame)[0]!;

@@ -2,9 +2,10 @@
 import { hash } from "node:crypto";
 import type { Duplex } from "@/src/base/duplex.ts";
 import { NewestWins } from "@/src/base/newest_wins.ts";
+import { exists } from "../../../disks/adapters/folders.ts";
 import { Channel } from "../../../transfer/adapters/framed_channel.ts";
 import { encodeMessage, failureOf, frameFor } from "../frames.ts";
-import type { Request, SendJob } from "../jobs.ts";
+import type { Compared, CompareJob, Request, SendJob } from "../jobs.ts";
 import { runHelper, type StartHelper } from "./helper_process.ts";
 import { Hold, type Quietly } from "./hold.ts";
 import { IndexFiles } from "./index_files.ts";
@@ -18,6 +19,8 @@ const SPOOL = { share: 1 / 16, leastBytes: 64 * 1024 * 1024, mostBytes: 512 * 10
 export interface OutgoingPatch extends Pick<SendJob, "parts" | "quiet"> {
   /** The id of the target. */
   readonly to: string;
+  /** The names under which the target keeps the data, if they are others. Such trees have their own index. */
+  readonly as?: readonly string[] | undefined;
   /** fleet's own folder. */
   readonly own: string;
   readonly quietly: Quietly;
@@ -39,8 +42,7 @@ export class PatchSender {
   /** Sends one patch to the target at the other end. The target reports how it went. */
   async send(connection: Duplex, patch: OutgoingPatch): Promise<void> {
     const peer = new Channel(connection);
-    const paths = patch.parts.map(({ path }) => path);
-    const key = hash("sha256", JSON.stringify([INDEX_FORMAT, patch.to, paths])).slice(0, 32);
+    const key = indexKey(patch.parts.map(({ path }) => path), patch);
     try {
       await this.#sending.run(
         key,
@@ -54,6 +56,23 @@ export class PatchSender {
     } finally {
       peer.close();
     }
+  }
+
+  /**
+   * Says for each of the `paths` whether it is as the last patch to the node `to` has sent it. Without
+   * an index, none is.
+   */
+  async compare(
+    { paths, to, own }: Pick<OutgoingPatch, "to" | "own"> & Pick<CompareJob, "paths">,
+    caller: AbortSignal,
+  ): Promise<readonly boolean[]> {
+    const key = indexKey(paths, { to });
+    return await this.#sending.run(key, caller, async (signal) => {
+      const index = await this.#indexes.pathOf(own, key);
+      if (!exists(index)) return paths.map(() => false);
+      const job: CompareJob = { role: "compare", index, paths };
+      return (await runHelper<Compared>({ start: this.#start, job, signal })).unchanged;
+    });
   }
 
   /** Ends the watches and deletes the indexes that no patch has used for long. */
@@ -101,6 +120,11 @@ export class PatchSender {
       this.#watches.get(key)?.endPatch({ hasSucceeded });
     }
   }
+}
+
+function indexKey(paths: readonly string[], { to, as }: Pick<OutgoingPatch, "to" | "as">): string {
+  const identity = [INDEX_FORMAT, to, paths, ...as ?? []];
+  return hash("sha256", JSON.stringify(identity)).slice(0, 32);
 }
 
 const usualSpoolBytes = (): number =>

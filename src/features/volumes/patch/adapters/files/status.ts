@@ -30,6 +30,9 @@ export type Facts = Infer<typeof Facts>;
 export const keyOfFacts = ({ mode, uid, gid, mtime, attributes, target, device }: Facts): string =>
   JSON.stringify([mode, uid, gid, mtime, target ?? device, attributes.flatMap(Object.values)]);
 
+/** The mtime in a {@link keyOfFacts}. */
+export const mtimeInKey = (key: string): string => JSON.parse(key)[3];
+
 /**
  * Describes the entry `name` of the folder `fd`, or `fd` itself if the name is empty. Undefined if
  * there is no such entry.

@@ -1,12 +1,10 @@
 /** The job of a source's helper: one patch, from its first message to the commit of the index. */
-import { basename } from "node:path";
 import { birthsIn } from "../../../content/data_facts.adapters.ts";
-import { type BytePath, bytePath } from "../../../disks/adapters/byte_paths.ts";
+import type { BytePath } from "../../../disks/adapters/byte_paths.ts";
 import { provesByTime } from "../../../disks/adapters/file_systems.ts";
 import { mountingOf } from "../../../disks/adapters/mountings.ts";
 import { parentsOf } from "../../../disks/adapters/parents.ts";
-import { SINGLE_FILE } from "../../../disks/adapters/own_folder.ts";
-import { partOf, Trees } from "../files/trees.ts";
+import { partOf } from "../files/trees.ts";
 import type { SendJob } from "../jobs.ts";
 import type { Line } from "../line.ts";
 import { Done, Holdings, MIN_BUSY_BYTES, type Summary } from "../messages.ts";
@@ -15,7 +13,7 @@ import { CopyIndex, type IndexState } from "./copy_index.ts";
 import { ChangeFinder } from "./find_changes.ts";
 import { learnDoubts } from "./learn_target.ts";
 import { sendMoment, sendWhileUnused, sendWhileUsed } from "./rounds.ts";
-import { type Source, suspect } from "./source.ts";
+import { fileNameOf, type Source, sourceTrees, suspect } from "./source.ts";
 import { StampProofs } from "./stamp_proofs.ts";
 
 /** A move that builds on a standby copy first audits it for at most this long. */
@@ -26,13 +24,8 @@ export async function sendPatch(job: SendJob, line: Line): Promise<void> {
   const beganAtMs = Date.now();
   const locals = job.parts.map(({ path }) => Deno.realPathSync(path));
   const mountings = locals.map((local) => mountingOf(local));
-  const fileNames = locals.map((local) =>
-    Deno.statSync(local).isFile ? bytePath(basename(local)) : ""
-  );
-  using trees = new Trees(locals.map((local, part) => ({
-    local,
-    path: fileNames[part] ? `${part}/${SINGLE_FILE}/${fileNames[part]}` : `${part}`,
-  })));
+  const fileNames = locals.map(fileNameOf);
+  using trees = sourceTrees(locals, fileNames);
   using index = new CopyIndex(job.index);
   let wasIdle = true;
   const source: Source = {

@@ -1,6 +1,8 @@
 /** What all steps of the source's helper share. */
-import type { BytePath } from "../../../disks/adapters/byte_paths.ts";
-import type { Trees } from "../files/trees.ts";
+import { basename } from "node:path";
+import { type BytePath, bytePath } from "../../../disks/adapters/byte_paths.ts";
+import { SINGLE_FILE } from "../../../disks/adapters/own_folder.ts";
+import { Trees } from "../files/trees.ts";
 import type { Line } from "../line.ts";
 import type { Order } from "../messages.ts";
 import type { CopyIndex } from "./copy_index.ts";
@@ -18,6 +20,18 @@ export interface Source {
   readonly send: (order: Order, bytes?: Uint8Array) => void;
   /** Every loop awaits this between two pieces of work. */
   readonly breathe: () => Promise<void>;
+}
+
+/** The name of a part that is a single file; empty for a folder. */
+export const fileNameOf = (local: string): BytePath =>
+  Deno.statSync(local).isFile ? bytePath(basename(local)) : "";
+
+/** The trees at these real paths. `fileNames` has the {@link fileNameOf} each. */
+export function sourceTrees(locals: readonly string[], fileNames: readonly BytePath[]): Trees {
+  return new Trees(locals.map((local, part) => ({
+    local,
+    path: fileNames[part] ? `${part}/${SINGLE_FILE}/${fileNames[part]}` : `${part}`,
+  })));
 }
 
 const MAX_SUSPECTS = 100_000;
