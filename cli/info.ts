@@ -4,7 +4,7 @@ import type { ApiInfo, SwarmInfo } from "@/src/client/api_types.ts";
 import { Blocks } from "./render/blocks.ts";
 import { renderInspect } from "./render/inspect.ts";
 import { lifeText } from "./render/text.ts";
-import { fleetInfo } from "@/src/client/fleet_info.ts";
+import { fleetInfo } from "@/src/client/nodes.ts";
 import { defineVerb } from "./verb.ts";
 import { versionText } from "./version_text.ts";
 

@@ -4,7 +4,7 @@ import { eventText } from "./events.ts";
 import { readLogFrames } from "@/src/base/log_frames.ts";
 import { parseLogLine } from "./render/log_line.ts";
 import { sinceText } from "./since.ts";
-import { lastLogLines } from "./stack/last_lines.ts";
+import { lastLogLines } from "./stack/follow.ts";
 import { FakeAgent } from "./testing/fake_agent.ts";
 import { runFleet } from "./testing/fake_environment.ts";
 import { answerFixture, SELF, SERVICES } from "./testing/fixture.ts";

@@ -1,5 +1,5 @@
 import { FleetError } from "@/src/base/errors.ts";
-import { ownNodeId } from "@/src/client/fleet_info.ts";
+import { ownNodeId } from "@/src/client/nodes.ts";
 import { EXIT } from "../exit_codes.ts";
 import { fetchNames } from "../tasks.ts";
 import { defineVerb } from "../verb.ts";

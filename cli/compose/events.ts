@@ -1,6 +1,6 @@
 import { jsonText } from "@/src/base/printable.ts";
 import { filterValues } from "@/src/base/records.ts";
-import { ownNodeId } from "@/src/client/fleet_info.ts";
+import { ownNodeId } from "@/src/client/nodes.ts";
 import { filtersText } from "@/src/client/query.ts";
 import { PROJECT_LABEL, SERVICE_LABEL, stackService } from "@/src/model/stacks/compose_labels.ts";
 import { addTimeFlags, followEvents, type Message } from "../events.ts";

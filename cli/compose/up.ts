@@ -1,9 +1,8 @@
 import { FleetError } from "@/src/base/errors.ts";
 import { builtImage, localImage } from "@/src/core/stack/naming.ts";
-import { storedImage } from "@/src/features/stacks/build/client/stored_image.ts";
+import { ownBuild, storedImage } from "@/src/features/stacks/build/client/own_build.ts";
 import type { BuildFlags } from "@/src/features/stacks/build/client/build_context.ts";
 import { engineImage } from "@/src/features/stacks/build/client/existing_image.ts";
-import { ownBuild } from "@/src/features/stacks/build/client/own_build.ts";
 import { unknownService } from "@/src/features/stacks/request/request.model.ts";
 import { taggedImage } from "@/src/model/images/tagged_image.ts";
 import { EXIT } from "../exit_codes.ts";

@@ -2,7 +2,7 @@ import { parseHostPort } from "@/src/base/addresses.ts";
 import { jsonText } from "@/src/base/printable.ts";
 import { FleetError, withCause } from "@/src/base/errors.ts";
 import type { ApiInfo, ApiNode, FleetInfo } from "@/src/client/api_types.ts";
-import { type ApiClient, ConnectError } from "@/src/client/client.ts";
+import { type ApiClient, ConnectError, isPermission } from "@/src/client/client.ts";
 import { EXIT } from "../exit_codes.ts";
 import { settledNodes } from "../node/settled.ts";
 import { choice } from "../spec/values.ts";
@@ -27,7 +27,6 @@ import {
 import { hostname } from "@/src/client/nodes.ts";
 import { screenWidth, showLines } from "../show.ts";
 import { doctorScreen } from "./screen.ts";
-import { unreached } from "./unreached.ts";
 import { checkOwnNode } from "./prober.ts";
 import { ENGINE_GONE } from "@/src/base/fault_kinds.ts";
 import { callMachine } from "@/src/client/call_machine.ts";
@@ -175,4 +174,15 @@ async function frozenNodes(client: ApiClient): Promise<string[]> {
   const list = await client.get<ProblemList>("/fleet/problems").catch(() => undefined);
   return (list?.Problems ?? []).filter(({ Kind }) => ENGINE_GONE.some((gone) => gone === Kind))
     .map(({ Subject }) => Subject);
+}
+
+/** The finding for an agent that gave no answer. */
+export function unreached(host: string, error: ConnectError): Finding {
+  const start = "systemctl start fleet; its log: journalctl -u fleet";
+  const wayOut = isPermission(error.cause)
+    ? "sudo fleet doctor; after joining a group, log in again"
+    : /^(tcp|ssh|https):/.test(host)
+    ? "check the address and your access to it, or run fleet doctor on that machine"
+    : start;
+  return trouble("this node", error.message, wayOut);
 }

@@ -7,6 +7,8 @@ import { answerFixture, SELF } from "../testing/fixture.ts";
 import { answerMore } from "../testing/more_fixture.ts";
 import { examine } from "@/src/features/checkups/model/node_checks.ts";
 import { findingOf, findingsText } from "./findings.ts";
+import { ConnectError } from "@/src/client/client.ts";
+import { unreached } from "./doctor.ts";
 
 const NOW = Date.UTC(2026, 10, 20);
 const WELL: Health = {
@@ -214,4 +216,13 @@ Deno.test("a service that is down comes first, and is never 0 errors", () => {
     { level: "warning", subject: "b", text: "crashes", down: true },
   ]);
   assert.match(text, /^warning +b[^]*\n0 checks are fine, 2 warnings, and 1 service is down.\n$/);
+});
+
+Deno.test("doctor advises starting the service only if the local agent is absent", () => {
+  const advice = (host: string, reason: string) =>
+    findingsText([unreached(host, new ConnectError("no answer", { cause: new Error(reason) }))]);
+  assert.match(advice("unix:///a", "Connection refused"), /systemctl start/);
+  assert.match(advice("unix:///a", "Permission denied (os error 13)"), /sudo fleet doctor/);
+  assert.doesNotMatch(advice("unix:///a", "Permission denied (os error 13)"), /systemctl/);
+  assert.doesNotMatch(advice("tcp://h1:2376", "invalid peer certificate"), /systemctl/);
 });

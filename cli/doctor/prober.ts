@@ -1,7 +1,10 @@
 /** Lets the command line send a checkup's probes itself, where no manager does. */
 import { callMachine } from "@/src/client/call_machine.ts";
-import { checkNode, type Prober } from "@/src/features/checkups/model/check_machines.ts";
-import { checkClock } from "@/src/features/checkups/model/clocks.ts";
+import {
+  checkClock,
+  checkNode,
+  type Prober,
+} from "@/src/features/checkups/model/check_machines.ts";
 import type { Health } from "@/src/model/nodes/node_health.ts";
 import type { VerbContext } from "../verb.ts";
 import { type Finding, findingOf } from "./findings.ts";

@@ -1,6 +1,6 @@
 import { isTerminal } from "@/src/model/tasks/task_state.ts";
 import type { ApiNode, ApiService, ApiTask } from "@/src/client/api_types.ts";
-import { ownNodeId } from "@/src/client/fleet_info.ts";
+import { ownNodeId } from "@/src/client/nodes.ts";
 import { globMatcher, isGlob } from "@/src/base/glob.ts";
 import { addListFlags, type ListFlags } from "../list_flags.ts";
 import { filtersText } from "@/src/client/query.ts";

@@ -1,8 +1,7 @@
 import { FleetError } from "@/src/base/errors.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
-import { ownNodeId } from "@/src/client/fleet_info.ts";
+import { getNode, ownNodeId } from "@/src/client/nodes.ts";
 import type { SshLogin } from "../environment.ts";
-import { getNode } from "@/src/client/nodes.ts";
 import { parseUint } from "../spec/values.ts";
 import { defineVerb } from "../verb.ts";
 import { parseDestination, SSH_LABEL, sshOf } from "@/src/client/ssh_destination.ts";

@@ -1,10 +1,9 @@
 import { FleetError } from "@/src/base/errors.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
 import type { ApiNode } from "@/src/client/api_types.ts";
-import { ownNodeId } from "@/src/client/fleet_info.ts";
+import { getNode, hostname, ownNodeId } from "@/src/client/nodes.ts";
 import { type ApiClient, ApiError, isPassing } from "@/src/client/client.ts";
 import { confirm } from "../confirm.ts";
-import { getNode, hostname } from "@/src/client/nodes.ts";
 import { putNode } from "../node/shared.ts";
 import { segment } from "@/src/client/query.ts";
 import { errorLine } from "../several.ts";

@@ -5,7 +5,7 @@ import { filtersText } from "@/src/client/query.ts";
 import { type ListShape, renderList } from "../render/list.ts";
 import { naturalCompare } from "../render/natural_sort.ts";
 import { title } from "../render/text.ts";
-import { ownNodeId, toleranceSentence } from "@/src/client/fleet_info.ts";
+import { ownNodeId, toleranceSentence } from "@/src/client/nodes.ts";
 import { hostNameNotes } from "@/src/model/networks/host_name_notes.ts";
 import { type ListUsage, listUsage } from "../usage.ts";
 import { defineVerb } from "../verb.ts";

@@ -3,7 +3,7 @@ import type { ApiNode } from "@/src/client/api_types.ts";
 import { FakeAgent, refusal } from "../testing/fake_agent.ts";
 import { runFleet } from "../testing/fake_environment.ts";
 import { answerFixture, NODES, SELF, TASKS } from "../testing/fixture.ts";
-import { proxySpec } from "@/src/features/domains/core/proxy_service.ts";
+import { proxySpec } from "@/src/features/domains/core/domains.ts";
 import { hostNameNotes } from "@/src/model/networks/host_name_notes.ts";
 
 Deno.test("demote changes no node when one name is ambiguous", async () => {

@@ -2,7 +2,7 @@ import type { ListedDomain } from "@/src/features/domains/model/listed_domain.ts
 import type { PortConfig } from "@/src/model/services/service_spec.ts";
 import type { ApiNode, ApiService, ApiTask } from "@/src/client/api_types.ts";
 import { ApiError } from "@/src/client/client.ts";
-import { ownNodeId } from "@/src/client/fleet_info.ts";
+import { hostname, ownNodeId } from "@/src/client/nodes.ts";
 import { filtersText, segment } from "@/src/client/query.ts";
 import { stackFilter } from "@/src/features/stacks/records/stack_filter.client.ts";
 import { portUrl } from "@/src/model/ports/port_url.ts";
@@ -11,7 +11,6 @@ import { isLocalPort } from "@/src/model/ports/port_source.ts";
 import { inRanges } from "@/src/model/ports/port_ranges.ts";
 import { servedPorts } from "@/src/model/ports/served_ports.ts";
 import { portKey } from "@/src/model/ports/free_ports.ts";
-import { hostname } from "@/src/client/nodes.ts";
 import type { Served, Sighting } from "@/src/features/domains/model/served.ts";
 import type { ListedFloating } from "@/src/features/floating/model/floating.ts";
 import { floatingAddressFor } from "@/src/features/floating/model/held.ts";

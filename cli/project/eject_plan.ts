@@ -1,13 +1,17 @@
 /** What Docker Compose expects of a project's data, and the plan of `fleet eject`. */
 import { FleetError } from "@/src/base/errors.ts";
 import { nameOf } from "@/src/core/stack/naming.ts";
-import { mountsOf, pathOf, unnamedVolumes } from "@/src/core/stack/convert/unnamed_volumes.ts";
+import {
+  keyParts,
+  mountsOf,
+  pathOf,
+  unnamedVolumes,
+} from "@/src/core/stack/convert/unnamed_volumes.ts";
 import type { StackInput } from "@/src/features/stacks/read/client/stack_input.ts";
 import type { EjectPlan, EjectRequest } from "@/src/features/stacks/takeover/model/eject.ts";
 import { PROJECT_LABEL } from "@/src/model/stacks/compose_labels.ts";
 import { cleanPath, commonMounts, dataTitle } from "@/src/model/data/task_data.ts";
 import { bytesText } from "../render/text.ts";
-import { keyParts } from "@/src/core/stack/convert/volume_keys.ts";
 import { type OldContainer, replicaNumber } from "./compose_project.ts";
 
 export function composeSide(

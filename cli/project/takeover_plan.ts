@@ -1,7 +1,6 @@
 /** Decides what a takeover keeps, and whether it is safe. */
 import { FleetError } from "@/src/base/errors.ts";
-import { volumeName } from "@/src/core/stack/convert/unnamed_volumes.ts";
-import { volumeKey } from "@/src/core/stack/convert/volume_keys.ts";
+import { volumeKey, volumeName } from "@/src/core/stack/convert/unnamed_volumes.ts";
 import { replicaVolume } from "@/src/model/data/replica_volumes.ts";
 import type { DesiredStack } from "@/src/core/stack/convert/desired.ts";
 import { composeName } from "@/src/model/containers/container_name.ts";

@@ -18,7 +18,7 @@ import { addProjectFlags, composeFlags } from "./project_flags.ts";
 import { providing } from "./providers.ts";
 import { type Selection, unknownService } from "@/src/features/stacks/request/request.model.ts";
 import { SAFE } from "../stack/follow_update.ts";
-import { SHOW_VALUES } from "../stack/show_values.ts";
+import { SHOW_VALUES } from "../stack/compose_flags.ts";
 
 /** When the manager asks the registry for a digest, for each value of `--pull`. */
 export const RESOLVE = {

@@ -11,11 +11,20 @@ import { followRestores, leavable, type Restores } from "../jobs/follow.ts";
 import { addStackRestore, restoredText, startStackRestore } from "../stack/restore_job.ts";
 import { settledNodes } from "../node/settled.ts";
 import { EXIT } from "../exit_codes.ts";
-import { troubleLines, untilAppsServe } from "./started_apps.ts";
 import { errorLine, warnOfFailure } from "../several.ts";
 import type { VerbContext } from "../verb.ts";
 import { overwriteConsent } from "../volume/overwrite.ts";
 import { addRestore, restoreAll, withConsent } from "../volume/restore.ts";
+import { printableLine } from "@/src/base/printable.ts";
+import type { AppStatus, ClusterStatus } from "@/src/features/stacks/status/app_status.model.ts";
+import { causeText, hasOutage, headlineOf, stepText } from "@/src/model/app_words.ts";
+import { START_MS } from "@/src/model/problem.ts";
+import { AGAIN, poll } from "../poll.ts";
+
+const POLL_MS = 500;
+/** An outage can end by itself, as when a database begins to answer or a folder has come back. */
+const OUTAGE_MS = 60_000;
+const MAX_FAILED_POLLS = 20;
 
 type Flags = Parameters<typeof overwriteConsent>[2];
 
@@ -189,4 +198,37 @@ async function restoreProjects({ client, print, warn }: VerbContext): Promise<Re
   const all = await client.post<RecoveredProject[]>("/fleet/repository/projects");
   for (const { Stack, Note, HasFailed } of all) (HasFailed ? warn : print)(`${Stack}: ${Note}`);
   return all;
+}
+
+const isOnItsWay = ({ State }: AppStatus): boolean => State === "starting" || State === "waiting";
+
+/** Returns the apps that do not serve, once no other app is still starting. */
+function untilAppsServe(
+  { client, env }: VerbContext,
+  signal: AbortSignal,
+): Promise<AppStatus[]> {
+  const beganMs = env.now();
+  const firstOutageMs = new Map<string, number>();
+  const polling = { everyMs: POLL_MS, signal, maxFailures: MAX_FAILED_POLLS };
+  return poll(env, polling, async () => {
+    const { Apps } = await client.get<ClusterStatus>("/fleet/status", { signal });
+    const nowMs = env.now();
+    for (const { Name } of Apps.filter(hasOutage)) {
+      firstOutageMs.set(Name, firstOutageMs.get(Name) ?? nowMs);
+    }
+    const open = Apps.filter((app) => hasOutage(app) || isOnItsWay(app));
+    const hasFailed = (app: AppStatus) =>
+      hasOutage(app) && nowMs >= firstOutageMs.get(app.Name)! + OUTAGE_MS;
+    return open.every(hasFailed) || nowMs >= beganMs + START_MS ? open : AGAIN;
+  });
+}
+
+/** The app's state, its cause, and the command that helps. */
+function troubleLines({ Name, State, Problems, Trouble, Next }: AppStatus): string[] {
+  const [problem] = Problems ?? [];
+  const cause = problem
+    ? causeText(problem.Subject, problem.Cause)
+    : Trouble && causeText(Trouble.Service, Trouble.Reason);
+  const details = [cause, Next && stepText(Next)].flatMap((line) => line ? `  ${line}` : []);
+  return [headlineOf([{ Name, State }]), ...details].map(printableLine);
 }

@@ -2,7 +2,7 @@ import { FleetError } from "@/src/base/errors.ts";
 import type { Output, Table } from "./table.ts";
 import { compileTemplate } from "@/src/base/template/template.ts";
 import { toYaml } from "./yaml.ts";
-import { TemplateRow } from "@/src/base/template/row.ts";
+import { TemplateRow } from "@/src/base/template/values.ts";
 
 /** Describes how one kind of object is listed: its fields and its default table. */
 export interface ListShape {

@@ -12,14 +12,13 @@ import { domainsIn } from "@/src/model/domains/service_domains.ts";
 import { scheduleOf } from "@/src/model/services/schedule.ts";
 import { taggedImage } from "@/src/model/images/tagged_image.ts";
 import { fileTarget, parseFileReference } from "./file_reference.ts";
-import { withHostAccess } from "./host_access.ts";
+import { type CreateFlags, withHostAccess } from "./service_flags.ts";
 import { checkLoginHasDomain, withLabelFlags } from "./label_flags.ts";
 import { parseMount } from "./mount.ts";
 import { parseNetworkAttachment } from "./network_attachment.ts";
 import { parsePair, toRecord } from "./pairs.ts";
 import * as parts from "./parts.ts";
 import { parsePublish, sourceLabels } from "./publish.ts";
-import type { CreateFlags } from "./service_flags.ts";
 import { shellWords } from "@/src/base/shell_words.ts";
 import { parseUlimit } from "./ulimit.ts";
 

@@ -7,12 +7,11 @@ import { updateCapabilities } from "@/src/model/containers/capabilities.ts";
 import { configReference, parseFileReference, secretReference } from "./file_reference.ts";
 import { taggedImage } from "@/src/model/images/tagged_image.ts";
 import { changedList, changedRecord, changedStrings } from "./lists.ts";
-import { withHostAccess } from "./host_access.ts";
+import { type UpdateFlags, withHostAccess } from "./service_flags.ts";
 import { parseMount } from "./mount.ts";
 import { parsePair, toRecord } from "./pairs.ts";
 import * as parts from "./parts.ts";
 import type { ResolvedReferences } from "@/src/core/stack/plan/references.ts";
-import type { UpdateFlags } from "./service_flags.ts";
 import { shellWords } from "@/src/base/shell_words.ts";
 import { parseUlimit } from "./ulimit.ts";
 

@@ -1,5 +1,12 @@
+/** The flags that the commands on compose files have in common. */
 import type { FleetCommand } from "../fleet_command.ts";
 import { choice } from "../spec/values.ts";
+
+/** The flag of all commands that print the plan of a deployment. */
+export const SHOW_VALUES = [
+  "--show-values",
+  "Show changed variables, commands and labels with their values",
+] as const;
 
 export function addComposeFlags<F>(command: FleetCommand<F>) {
   return command

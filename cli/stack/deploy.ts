@@ -4,7 +4,7 @@
  * deployment is a takeover, which replaces those containers and keeps their data.
  */
 import { parseDuration } from "@/src/base/duration.ts";
-import { storedImage } from "@/src/features/stacks/build/client/stored_image.ts";
+import { storedImage } from "@/src/features/stacks/build/client/own_build.ts";
 import { FleetError, kindOf } from "@/src/base/errors.ts";
 import { BuildLog } from "@/src/core/stack/build/build_log.ts";
 import {
@@ -34,14 +34,13 @@ import { checkTakeover, takeoverLines, takeoverRequest } from "../project/takeov
 import { choice } from "../spec/values.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { warningOnce } from "../warning_once.ts";
-import { addComposeFlags } from "./compose_flags.ts";
+import { addComposeFlags, SHOW_VALUES } from "./compose_flags.ts";
 import { type Extent, followDeployment, unchangedLine } from "./follow.ts";
 import { settleFiles } from "./left_behind.ts";
 import { thisMachine } from "./machine.ts";
 import { managersStack } from "./stack_details.ts";
 import { SAFE, showUpdate } from "./follow_update.ts";
 import { changesNothing, doneLines } from "./deploy_result.ts";
-import { SHOW_VALUES } from "./show_values.ts";
 import { ACCEPT_DATA, DeploySender, START_EMPTY } from "./deploy_sender.ts";
 import { ZONE_LABEL } from "@/src/model/services/schedule.ts";
 import { tellNextJob } from "../next_run.ts";

@@ -1,8 +1,7 @@
 import { choice } from "../spec/values.ts";
 import { defineVerb } from "../verb.ts";
 import { deployFiles, readByItsRules } from "./deploy.ts";
-import { addComposeFlags } from "./compose_flags.ts";
-import { SHOW_VALUES } from "./show_values.ts";
+import { addComposeFlags, SHOW_VALUES } from "./compose_flags.ts";
 import { addJsonFlag, printJson } from "../json_flag.ts";
 import type { ShownPlan } from "@/src/features/stacks/request/request.model.ts";
 

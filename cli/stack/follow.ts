@@ -8,11 +8,14 @@ import { findingLines } from "@/src/features/stacks/records/model/finding.ts";
 import type { Deployment } from "@/src/features/stacks/records/model/stack.ts";
 import { EXIT } from "../exit_codes.ts";
 import type { VerbContext } from "../verb.ts";
-import { lastLogLines } from "./last_lines.ts";
 import { awaitJob, type Followed, followJob } from "../jobs/follow.ts";
+import { readLogFrames } from "@/src/base/log_frames.ts";
+import { segment } from "@/src/client/query.ts";
 
 /** Number of log lines to show for a failed task. */
 const LOG_LINES = 10;
+/** Timeout for the log request, in case the task's node is unreachable. */
+const LOG_TIMEOUT_MS = 5_000;
 
 export const deploymentJob = (
   context: VerbContext,
@@ -104,4 +107,29 @@ async function logOf(context: VerbContext, id: string): Promise<string[]> {
     if (error instanceof ApiError || error instanceof ConnectError) return [];
     throw error;
   }
+}
+
+/** Fetches the last lines of a task's log, from both stdout and stderr. */
+export async function lastLogLines(
+  { client }: Pick<VerbContext, "client">,
+  task: Pick<ApiTask, "ID" | "Spec">,
+  count: number,
+): Promise<string[]> {
+  const response = await client.request("GET", `/tasks/${segment(task.ID)}/logs`, {
+    query: { stdout: true, stderr: true, tail: count },
+    signal: AbortSignal.timeout(LOG_TIMEOUT_MS),
+  });
+  if (task.Spec.ContainerSpec?.TTY) {
+    // With a TTY, the log is plain text without Docker's stream framing, and lines end in CR LF.
+    const text = (await response.text()).replace(/\r?\n$/, "");
+    return text === "" ? [] : text.split(/\r?\n/).slice(-count);
+  }
+  const lines: string[] = [];
+  const decoder = new TextDecoder();
+  if (response.body) {
+    for await (const frame of readLogFrames(response.body)) {
+      lines.push(...decoder.decode(frame.payload).replace(/\n$/, "").split("\n"));
+    }
+  }
+  return lines.slice(-count);
 }

@@ -14,7 +14,7 @@ import type {
 import { followDeployment } from "./follow.ts";
 import { ACCEPT_DATA, DeploySender, START_EMPTY } from "./deploy_sender.ts";
 import { SAFE, showUpdate } from "./follow_update.ts";
-import { SHOW_VALUES } from "./show_values.ts";
+import { SHOW_VALUES } from "./compose_flags.ts";
 
 export type KeptFlags = FlagsOf<typeof addKeptFlags>;
 

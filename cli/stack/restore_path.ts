@@ -1,12 +1,13 @@
 /** `fleet stack restore --path`: brings back files or folders, in their place or into a folder. */
 import { FleetError, kindOf } from "@/src/base/errors.ts";
 import { printableLine } from "@/src/base/printable.ts";
-import type {
-  BackupListing,
-  PathRestoreAnswer,
+import {
+  type BackupListing,
+  filesText,
+  type PathRestoreAnswer,
+  resultLines,
 } from "@/src/features/backups/files/model/backup_files.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
-import { filesText, resultLines } from "@/src/features/backups/files/model/put_words.ts";
 import { confirm } from "../confirm.ts";
 import { checkNameIsFree, downloading, targetFolder } from "../download.ts";
 import type { VerbContext } from "../verb.ts";

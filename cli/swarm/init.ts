@@ -3,7 +3,7 @@ import type { ApiSwarm } from "@/src/client/api_types.ts";
 import { callMachine } from "@/src/client/call_machine.ts";
 import { MACHINE_CALLS } from "@/src/model/calls/kernel_calls.ts";
 import { confirm } from "../confirm.ts";
-import { fleetInfo } from "@/src/client/fleet_info.ts";
+import { fleetInfo } from "@/src/client/nodes.ts";
 import { ensureAgent } from "../ensure_agent.ts";
 import { choice, parseUint } from "../spec/values.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";

@@ -1,7 +1,7 @@
 import { FleetError } from "@/src/base/errors.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
 import type { ApiNode } from "@/src/client/api_types.ts";
-import { ownNodeId } from "@/src/client/fleet_info.ts";
+import { ownNodeId } from "@/src/client/nodes.ts";
 import type { ApiClient } from "@/src/client/client.ts";
 import { segment } from "@/src/client/query.ts";
 

@@ -2,8 +2,7 @@ import assert from "node:assert/strict";
 import { FakeAgent, refusal } from "../testing/fake_agent.ts";
 import { runFleet } from "../testing/fake_environment.ts";
 import { answerFixture, SWARM } from "../testing/fixture.ts";
-import { rotatedConfig } from "./ca.ts";
-import { rotationLines } from "./ca_progress.ts";
+import { rotatedConfig, rotationLines } from "./ca.ts";
 import { changedSettings, parseExternalCa } from "./settings.ts";
 
 const HINT = "Deploy an app with 'fleet up', and see all apps with 'fleet status'.\n" +

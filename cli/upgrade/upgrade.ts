@@ -10,9 +10,15 @@ import { settledNodes } from "../node/settled.ts";
 import { EXIT, NotConvergedError } from "../exit_codes.ts";
 import { parseNonNegativeDuration } from "../spec/values.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
-import { type About, type Ask, askNode, type UpgradeArgs, upgradeOrder } from "./nodes.ts";
+import {
+  type About,
+  type Ask,
+  askNode,
+  type UpgradeArgs,
+  upgraded,
+  upgradeOrder,
+} from "./nodes.ts";
 import { hostname } from "@/src/client/nodes.ts";
-import { upgraded } from "./wait.ts";
 import { AGAIN, poll } from "../poll.ts";
 
 type Flags = FlagsOf<typeof define>;

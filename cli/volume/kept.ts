@@ -2,8 +2,11 @@
 import { factsOf, FleetError, kindOf, withCause } from "@/src/base/errors.ts";
 import { printableLine } from "@/src/base/printable.ts";
 import { segment } from "@/src/client/query.ts";
-import type { PutAnswer } from "@/src/features/backups/files/model/backup_files.ts";
-import { filesText, resultLines } from "@/src/features/backups/files/model/put_words.ts";
+import {
+  filesText,
+  type PutAnswer,
+  resultLines,
+} from "@/src/features/backups/files/model/backup_files.ts";
 import {
   chooseHolder,
   KEPT_ID,

@@ -117,7 +117,7 @@ const RELEASE_TESTS: readonly string[] = [
   "packages/debian13",
   "packages/npm_package",
   // CI upgrades from the last release, and opens the data of all in tests/scenario. The
-  // refusals of older versions are in new_managers_test.ts and going_back_test.ts.
+  // refusals of older versions are in new_managers_test.ts and swap_test.ts.
   "packages/releases",
   // CI has the grace of upgraded nodes in tests/scenario/networks/encryption_test.ts.
   "packages/encrypted_upgrade",

@@ -8,7 +8,7 @@ import type { NodeFeature } from "./node_part.ts";
 import type { WatchedFeature } from "../core/problems/list.ts";
 import type { AddressFeature } from "../core/serving/entrances.ts";
 import type { EventFeature } from "../api/events/cluster_event.ts";
-import type { DashboardFeature } from "../api/ui/dashboard_feature.ts";
+import type { DashboardFeature } from "../api/ui/ui_options.ts";
 import type { ReaderJobs } from "../wiring/file_reader.ts";
 import type { RouteFeature } from "../api/routes/route.ts";
 import type { DataFeature } from "../api/data_feature.ts";

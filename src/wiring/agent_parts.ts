@@ -13,7 +13,7 @@ import { Engine, socketPath } from "../adapters/docker/engine.ts";
 import { SavedLogs } from "../adapters/docker/saved_logs.ts";
 import { DayRecorder } from "../adapters/health/day_recorder.ts";
 import { realClock } from "../adapters/host/real_clock.ts";
-import type { Membership } from "../adapters/upgrade/going_back.ts";
+import type { Membership } from "../adapters/upgrade/swap.ts";
 import { type OpenFeatures, openFeatures } from "./open_features.ts";
 import { answering } from "../roles/exchange/node_calls.ts";
 import type { OwnAnswers } from "../roles/exchange/node.ts";

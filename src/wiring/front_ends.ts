@@ -1,6 +1,6 @@
 import type { AgentOptions } from "../model/cluster/agent_options.ts";
 import type { Engine } from "../adapters/docker/engine.ts";
-import { probePort } from "../adapters/host/tcp_probe.ts";
+import { probePort } from "../adapters/host/machine_answers.ts";
 import { type AppOptions, createApp } from "../api/app.ts";
 import type { Backend } from "../api/backend.ts";
 import { requestRoute } from "../api/request_route.ts";

@@ -18,13 +18,20 @@ import { startClusterWork } from "../roles/manager/cluster_work.ts";
 import { FleetNode } from "../roles/node/fleet_node.ts";
 import type { NodeNetwork, Trust } from "../roles/node/ports.ts";
 import { type NodeParts, raftPath, workerPath } from "./node_parts.ts";
-import { nodeFiles } from "./node_files.ts";
 import { startAgent } from "./node_agent.ts";
 import { FEATURES } from "./features.ts";
 import { datagrams } from "../adapters/host/datagrams.ts";
 import { realInterfaces } from "../adapters/host/real_interfaces.ts";
 import { wireguard } from "../adapters/wireguard/device.ts";
 import { uptimeMs } from "../adapters/host/uptime.ts";
+import { createPrivateKey } from "node:crypto";
+import { parseDataKey } from "../adapters/crypto/data_key.ts";
+import { parseCertificates } from "../adapters/crypto/x509.ts";
+import { DATA_KEY, stateFiles } from "../adapters/host/data_directory.ts";
+import { SealableFiles, SEALED_FILE, sealedBody } from "../adapters/host/sealable_files.ts";
+import { type Parsers, sparedFiles } from "../adapters/host/spared_files.ts";
+import type { AgentOptions } from "../model/cluster/agent_options.ts";
+import { CREDENTIAL_FILES, IDENTITY, parseIdentity } from "../roles/node/identity.ts";
 
 /** Time limit for the managers to confirm their leader. The asking node's session then ends. */
 const CONFIRM_LEAD_MS = 10_000;
@@ -145,4 +152,21 @@ function nodeNetwork(logger: Logger): NodeNetwork {
       rpcDialer({ credentials, clusterId, refuse, clock: realClock }),
     dialAnonymously: (address, caPem) => connectAnonymously(address, { clock: realClock, caPem }),
   };
+}
+
+/** Without any of these files, the node loses its membership, and an only manager its cluster. */
+const VITAL: Parsers = {
+  [IDENTITY]: parseIdentity,
+  [CREDENTIAL_FILES.caPem]: parseCertificates,
+  [CREDENTIAL_FILES.certPem]: parseCertificates,
+  [CREDENTIAL_FILES.keyPem]: createPrivateKey,
+  [DATA_KEY]: (text) => text.trim().split("\n").map((line) => parseDataKey(line)),
+  [SEALED_FILE]: sealedBody,
+};
+
+/** The small files of the data directory: with spare copies, and sealed under autolock. */
+export function nodeFiles(options: AgentOptions, logger: Logger): SealableFiles {
+  const folder = options.dataDir;
+  const files = sparedFiles(stateFiles(folder, options), { folder, parsers: VITAL, logger });
+  return new SealableFiles(files);
 }

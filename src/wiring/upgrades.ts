@@ -4,7 +4,7 @@ import { Upgrader } from "../adapters/upgrade/upgrader.ts";
 import type { Logger } from "../base/log.ts";
 import type { FleetNode } from "../roles/node/fleet_node.ts";
 import { installedCommand } from "./installed_command.ts";
-import type { Membership } from "../adapters/upgrade/going_back.ts";
+import type { Membership } from "../adapters/upgrade/swap.ts";
 import { convertLeaseRenewal } from "../adapters/upgrade/old_files/lease_renewal.ts";
 import { convertOpenRcScript } from "../adapters/upgrade/old_files/openrc_script.ts";
 import { bootId, uptimeMs } from "../adapters/host/uptime.ts";

@@ -60,7 +60,7 @@ const BY_NAME = new Map([
   // fleet itself.
   ["src/adapters/reader/reader_process.ts", "command"],
   ["src/features/volumes/patch/adapters/agent/helper_process.ts", "own.command"],
-  ["src/features/images/adapters/pack_process.ts", "own.command"],
+  ["src/features/images/adapters/classic_store.ts", "own.command"],
   ["src/adapters/host/progress.ts", "this.#program"],
   ["src/adapters/lab_hosts/host.ts", "command!"],
   ["src/adapters/lab_hosts/process.ts", "command!"],

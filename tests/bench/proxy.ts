@@ -1,5 +1,5 @@
 import { createWebRoot, signHost } from "@/src/adapters/crypto/domain_certificate.ts";
-import { proxySpec } from "@/src/features/domains/core/proxy_service.ts";
+import { proxySpec } from "@/src/features/domains/core/domains.ts";
 import type { LabHost } from "@/src/adapters/lab_hosts/host.ts";
 import { FleetLab } from "../lab/support/fleet_lab.ts";
 import { until } from "../support/until.ts";

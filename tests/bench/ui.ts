@@ -8,7 +8,7 @@ import { realClock, realRandom } from "@/src/adapters/host/real_clock.ts";
 import { serveHttp } from "@/src/adapters/host/http_server.ts";
 import { createUi } from "@/src/api/ui/app.ts";
 import { UiSessions } from "@/src/api/ui/sessions.ts";
-import { loadUiAssets } from "@/src/wiring/ui_assets.ts";
+import { loadUiAssets } from "@/src/wiring/ui.ts";
 import { bundleUi } from "@/scripts/bundle_ui.ts";
 import { fromRoot } from "@/scripts/run.ts";
 import { launchBrowser } from "../browser/support/browser.ts";

@@ -2,8 +2,7 @@ import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/ho
 import type { TaskRow } from "@/src/api/ui/rows.ts";
 import { plain, preciseTime, shortId, taskLabel } from "../format.ts";
 import { useParameter, useStore } from "../hooks.ts";
-import { type LogLine, readLogLines } from "../log_frames.ts";
-import { mergeLogs } from "../log_merge.ts";
+import { type LogLine, mergeLogs, readLogLines } from "../log_frames.ts";
 import { isNew, resumeSince } from "../log_resume.ts";
 import { CutNote, Empty, Failure, Table } from "../parts/basics.tsx";
 import { nodeLabel } from "../parts/task_table.tsx";

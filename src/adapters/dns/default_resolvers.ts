@@ -3,7 +3,8 @@ import { dnsOf } from "../../core/network/engine_rules.ts";
 import type { DefaultServers } from "../../core/network/names/upstreams.ts";
 import { ENGINE_PID_FILE, engineSettings, usualSettings } from "../docker/engine_settings.ts";
 import { textOrEmpty } from "../host/maybe_file.ts";
-import { parseNameservers } from "./resolv_conf.ts";
+import { isIP } from "../../base/addresses.ts";
+import { MAX_NAMESERVERS } from "../../model/containers/container_servers.ts";
 
 /** The files are read at most once in this time. */
 const RECHECK_MS = 2_000;
@@ -43,4 +44,19 @@ export class DefaultResolvers {
     this.#engine = dnsOf(argv, settings);
     this.#enginePid = running ? pid : "";
   }
+}
+
+/**
+ * Returns the first {@link MAX_NAMESERVERS} different addresses in the `nameserver` lines of a
+ * resolv.conf(5), without their zones (`%eth0`).
+ */
+export function parseNameservers(text: string): string[] {
+  const found: string[] = [];
+  for (const line of text.split("\n")) {
+    const [keyword, address] = line.trim().split(/\s+/);
+    if (keyword !== "nameserver" || address === undefined) continue;
+    const plain = address.replace(/%.*$/, "");
+    if (isIP(plain) && !found.includes(plain)) found.push(plain);
+  }
+  return found.slice(0, MAX_NAMESERVERS);
 }

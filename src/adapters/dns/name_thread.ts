@@ -1,8 +1,14 @@
 import { readFileSync } from "node:fs";
 import type { Logger } from "../../base/log.ts";
 import type { NameTable } from "../../core/network/names/names.ts";
-import { type DnsStats, newCounts, statsOf } from "./stats.ts";
-import type { FromThread, ListenFailure, ToThread } from "./thread_messages.ts";
+import {
+  type DnsStats,
+  type FromThread,
+  type ListenFailure,
+  newCounts,
+  statsOf,
+  type ToThread,
+} from "./thread_messages.ts";
 
 /**
  * A build has the thread's program in one file beside this code. The file is read now, because the

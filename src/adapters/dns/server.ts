@@ -11,8 +11,14 @@ import {
 } from "../../core/network/names/upstreams.ts";
 import { NAME_SOCKET_PORT } from "../../model/networks/network.ts";
 import { Forwarder, type ForwarderOptions } from "./forwarder.ts";
-import { count, type Counts, type DnsStats, newCounts, statsOf } from "./stats.ts";
-import type { ListenFailure } from "./thread_messages.ts";
+import {
+  count,
+  type Counts,
+  type DnsStats,
+  type ListenFailure,
+  newCounts,
+  statsOf,
+} from "./thread_messages.ts";
 import { type Listener, listenUdp, type Reply } from "./udp_listener.ts";
 import { decodeQuery, encodeAnswer, encodeError, framed, type Query, type Record } from "./wire.ts";
 

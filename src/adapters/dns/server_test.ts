@@ -9,7 +9,7 @@ import type { Clock } from "../../base/clock.ts";
 import { SeededRandom } from "../../base/random.ts";
 import type { NameTable } from "../../core/network/names/names.ts";
 import { realClock } from "../host/real_clock.ts";
-import { parseNameservers } from "./resolv_conf.ts";
+import { parseNameservers } from "./default_resolvers.ts";
 import { DnsServer } from "./server.ts";
 import { framed } from "./wire.ts";
 

@@ -3,7 +3,7 @@ import { abortable, pause } from "../../base/abortable.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 import { Semaphore } from "../../base/semaphore.ts";
-import type { Hides } from "../../core/network/names/hiding_names.ts";
+import type { Hides } from "../../core/network/names/engine_names.ts";
 import { type NamedContainer, renames } from "../../core/task/renames.ts";
 import { PROJECT_LABEL } from "../../model/stacks/compose_labels.ts";
 import { composeName, type RenamedContainer } from "../../model/containers/container_name.ts";

@@ -8,18 +8,26 @@ import { anonymousVolumes } from "./anonymous_volumes.ts";
 import { checkComposeWriters } from "./compose_check.ts";
 import { connect, connectMissing, joinsNetwork, reconnect } from "./connections.ts";
 import { containerRequest } from "./container_request.ts";
-import { engineCall, EngineError, engineJson, takesAllNetworks } from "./engine.ts";
+import {
+  type EngineApi,
+  engineCall,
+  EngineError,
+  engineFind,
+  engineJson,
+  takesAllNetworks,
+  tolerateGone,
+} from "./engine.ts";
 import { checkFirstPorts } from "./host_ports.ts";
 import type { Inspection } from "./inspection.ts";
 import { withOwners } from "./joined_containers.ts";
 import { inPlace } from "./relabel.ts";
-import { freeName } from "./taken_name.ts";
 import type { TaskContainer } from "./task_container.ts";
 import { checkOwnPaths, checkVolumes, type WantedMount } from "./volume_check.ts";
 import { hasOtherFiles } from "./original_mounts.ts";
 import { removeContainer } from "./container_stop.ts";
 import { originalsOn } from "../../model/project_files/originals.ts";
 import { labelEntries, RELABEL_LABEL } from "../../model/containers/bind_settings.ts";
+import { LABEL } from "./labels.ts";
 
 /** Pulls the image, checks the task's data, and creates the container on all of its networks. */
 export async function createContainer(
@@ -157,4 +165,22 @@ async function checkBindSource({ Type, Source = "", BindOptions }: Mount): Promi
   if (Type !== "bind" || BindOptions?.CreateMountpoint) return;
   if (await Deno.stat(Source).catch(() => undefined)) return;
   throw new StartError(`bind source path does not exist: ${Source}`, { Path: Source });
+}
+
+/**
+ * A revived task needs its name again, although its own container is gone. Another program's
+ * replacement can have the name, or a container whose id was never reported. One that has run is
+ * only renamed, because it may hold files that a person wants.
+ */
+export async function freeName(engine: EngineApi, task: Task, signal: AbortSignal): Promise<void> {
+  const name = taskName(task);
+  const path = `/containers/${encodeURIComponent(name)}/json`;
+  const found = await engineFind<Inspection>(engine, path, signal);
+  if (found?.Config.Labels?.[LABEL.taskId] !== task.ID) return;
+  const aside = encodeURIComponent(`${name}-${found.Id.slice(0, 12)}`);
+  await tolerateGone(
+    found.State.Status === "created"
+      ? engineCall(engine, "DELETE", `/containers/${found.Id}`, { signal })
+      : engineCall(engine, "POST", `/containers/${found.Id}/rename?name=${aside}`, { signal }),
+  );
 }

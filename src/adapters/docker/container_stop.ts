@@ -3,9 +3,8 @@ import { NS_PER_MS } from "../../base/duration.ts";
 import { messageOf } from "../../base/errors.ts";
 import { type StopGrace, type Task, taskName } from "../../model/tasks/task.ts";
 import { hasClaimedVolume } from "./anonymous_volumes.ts";
-import type { ContainerHooks } from "./container_hooks.ts";
+import { type ContainerHooks, hookLimitMs } from "./container_hooks.ts";
 import { engineCall, tolerateGone } from "./engine.ts";
-import { hookLimitMs } from "./hooks.ts";
 import { endPreStart } from "./pre_start.ts";
 import type { TaskContainer } from "./task_container.ts";
 

@@ -1,6 +1,6 @@
 import { untilBeat } from "../../base/clock.ts";
 import type { Faults } from "../../base/faults.ts";
-import { FULL_DISK, LOW_DISK } from "../../model/nodes/disk_limits.ts";
+import { FULL_DISK, LOW_DISK } from "../../model/nodes/disk_use.ts";
 import { type EngineApi, engineJson } from "../docker/engine.ts";
 import { type EngineFolders, imageFolder } from "../docker/image_folder.ts";
 import { maybeShortenLog, OPENRC_LOG } from "../host/own_log.ts";

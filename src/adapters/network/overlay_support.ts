@@ -7,7 +7,7 @@ import { interfaceOf, parseLinks, parseNeighbourhood, parseRoutes } from "./pars
 import { NO_VXLAN } from "./render.ts";
 import { runTool } from "./run_tool.ts";
 import { textOrEmpty } from "../host/maybe_file.ts";
-import { parseNameservers } from "../dns/resolv_conf.ts";
+import { parseNameservers } from "../dns/default_resolvers.ts";
 
 /**
  * The machine's resolver configuration, and the files in which systemd-resolved and NetworkManager

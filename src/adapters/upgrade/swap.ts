@@ -1,9 +1,13 @@
 import { dirname } from "node:path";
 import { FleetError, withCause } from "../../base/errors.ts";
 import { quoted } from "../../base/shell_words.ts";
+import { FORMAT } from "../../model/upgrade/format.ts";
+import { formatIn, type Levels } from "../../model/upgrade/levels.ts";
 
 /** Number of failed starts of a new executable before the old one is restored. */
 export const TRIAL_STARTS = 3;
+/** Only the release before this one can read a node's files, and run its tasks. */
+const OLDEST_FORMAT = FORMAT - 1;
 
 /** Paths of the files that an upgrade keeps next to the executable. */
 export const placesOf = (executable: string) => ({
@@ -73,7 +77,7 @@ export async function versionOf(path: string): Promise<string> {
 }
 
 /** The output of an executable; empty if it fails. @throws FleetError invalid if it does not run */
-export async function outputOf(path: string, argument: string): Promise<string> {
+async function outputOf(path: string, argument: string): Promise<string> {
   // If the file cannot be started, `Deno.Command` throws at once, before it returns a promise.
   const output = await Promise.try(() =>
     new Deno.Command(path, { args: [argument], stdin: "null" }).output()
@@ -104,4 +108,28 @@ export async function swap(
   await Deno.link(executable, previous);
   await Deno.writeTextFile(trial, `${version} 0\n`);
   await Deno.rename(staged, executable);
+}
+
+/** What a node stores of a cluster. */
+export interface Membership {
+  /** The format of its copy of the store; undefined on a worker. */
+  readonly storeFormat?: number;
+}
+
+/** @throws FleetError invalid if the older executable at `path` could not read the node's data */
+export async function checkGoingBack(
+  path: string,
+  to: string,
+  { storeFormat = 0 }: Membership,
+): Promise<void> {
+  const said = await outputOf(path, "__levels");
+  const format = formatIn(said.startsWith("{") ? JSON.parse(said) as Levels : undefined);
+  if (format >= Math.max(OLDEST_FORMAT, storeFormat)) return;
+  const reason = format < OLDEST_FORMAT
+    ? "this node's files: leave the cluster first"
+    : "the cluster's data: demote the node first";
+  throw new FleetError(
+    "invalid",
+    `fleet ${to} is too old for ${reason}, or restore a backup of that version on a new installation`,
+  );
 }

@@ -3,8 +3,15 @@ import type { Logger } from "../../base/log.ts";
 import { quoted } from "../../base/shell_words.ts";
 import { compareVersions, isOlder } from "../../base/versions.ts";
 import { findOffer, obtain, type ReleaseMachine, type ReleaseRequest } from "./release.ts";
-import { guardPath, placesOf, stage, swap, versionOf } from "./swap.ts";
-import { checkGoingBack, type Membership } from "./going_back.ts";
+import {
+  checkGoingBack,
+  guardPath,
+  type Membership,
+  placesOf,
+  stage,
+  swap,
+  versionOf,
+} from "./swap.ts";
 
 export interface UpgraderOptions {
   /** The executable of this process; undefined when it runs from source. */

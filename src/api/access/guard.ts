@@ -1,7 +1,7 @@
 import type { Hono } from "hono";
 import { FleetError } from "../../base/errors.ts";
 import type { ControlArgs, ControlMethod } from "../../core/control/methods.ts";
-import { withCall } from "../actor.ts";
+import { withCall } from "../backend_wrappers.ts";
 import type { Backend } from "../backend.ts";
 import type { EngineFetch } from "../engine_fetch.ts";
 import { apiPath } from "../front/route_choice.ts";

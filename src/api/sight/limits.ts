@@ -3,7 +3,7 @@ import { FleetError } from "../../base/errors.ts";
 import { parseExactJson } from "../../base/parse_json.ts";
 import type { Person } from "../../model/access/person.ts";
 import type { Access } from "../access/actions.ts";
-import { withMethods } from "../actor.ts";
+import { withMethods } from "../backend_wrappers.ts";
 import type { Backend } from "../backend.ts";
 import type { EngineFetch } from "../engine_fetch.ts";
 import { errorResponse } from "../error_status.ts";

@@ -1,6 +1,6 @@
 import { type Context, Hono } from "hono";
 import { FleetError, messageOf } from "../../base/errors.ts";
-import { asActor } from "../actor.ts";
+import { asActor } from "../backend_wrappers.ts";
 import type { Backend } from "../backend.ts";
 import { errorResponse } from "../error_status.ts";
 import { dayOfNode, dayOfService } from "./day.ts";

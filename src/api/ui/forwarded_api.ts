@@ -4,7 +4,7 @@ import type { Clock } from "../../base/clock.ts";
 import { isPlainPath } from "../../base/plain_path.ts";
 import { noteRefusedRequest } from "../access/refusals.ts";
 import { standingStream } from "../access/standing.ts";
-import { asActor } from "../actor.ts";
+import { asActor } from "../backend_wrappers.ts";
 import type { Backend } from "../backend.ts";
 import { STREAM_HEADER } from "../front/front.ts";
 import { apiPath } from "../front/route_choice.ts";

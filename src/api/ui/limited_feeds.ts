@@ -7,7 +7,7 @@ import { FleetError } from "../../base/errors.ts";
 import type { Person } from "../../model/access/person.ts";
 import type { Objects, TableName } from "../../model/objects.ts";
 import type { Applied, View } from "../../model/view.ts";
-import { withMethods } from "../actor.ts";
+import { withMethods } from "../backend_wrappers.ts";
 import type { Backend } from "../backend.ts";
 import { seenBy } from "../sight/narrowed_view.ts";
 import type { LiveFeed } from "./live_feed.ts";

@@ -18,7 +18,7 @@ import {
   type Snapshot,
   type TaskRow,
 } from "./rows.ts";
-import type { DashboardFeature } from "./dashboard_feature.ts";
+import type { DashboardFeature } from "./ui_options.ts";
 
 /**
  * How long changes are batched: too short for a user to notice, but long enough to turn a burst of

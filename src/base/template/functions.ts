@@ -1,8 +1,7 @@
 import { TemplateError } from "./error.ts";
 import { ownValue } from "../own_value.ts";
 import { jsonText } from "../printable.ts";
-import { goText } from "./go_text.ts";
-import { TemplateMap } from "./row.ts";
+import { goText, TemplateMap } from "./values.ts";
 
 export type TemplateFunction = (args: readonly unknown[]) => unknown;
 

@@ -1,9 +1,8 @@
 import { ownValue } from "../own_value.ts";
 import { TemplateError } from "./error.ts";
-import { goText } from "./go_text.ts";
+import { goText, TemplateMap, TemplateRow } from "./values.ts";
 import { TEMPLATE_FUNCTIONS, type TemplateFunction, truth } from "./functions.ts";
 import { type Operand, parseTemplate, type Pipeline, type TemplateNode } from "./parse.ts";
-import { TemplateMap, TemplateRow } from "./row.ts";
 
 /**
  * Renders the template with `data`.

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { compileTemplate } from "./template.ts";
-import { TemplateRow } from "./row.ts";
+import { TemplateRow } from "./values.ts";
 
 const DATA = {
   Name: "web",

@@ -6,14 +6,18 @@ import { plainVolumes, withPlainVolumes } from "../../model/data/plain_volumes.t
 import { isPaused, isRollingOut, type Service } from "../../model/services/service.ts";
 import type { ServiceSpec } from "../../model/services/service_spec.ts";
 import type { View } from "../../model/view.ts";
-import { volumesToMark } from "./added_volumes.ts";
+import { checkUses, stackOf, volumesToMark } from "./uses.ts";
 import { addedHostAccess, deployersReachHosts, hostAccessOf } from "./host_access.ts";
-import { withoutRotations } from "./rotated_files.ts";
 import { isUpkeep } from "./upkeep.ts";
-import { checkUses, stackOf } from "./uses.ts";
 import type { Person } from "../../model/access/person.ts";
 import { accessFeatures } from "./feature.ts";
 import { checkHostPorts, checkSharedNames } from "./shared_names.ts";
+import {
+  fileIds,
+  type FileKind,
+  SUPERSEDED_LABEL,
+  withVersions,
+} from "../../model/files/file_versions.ts";
 
 /** Its message ends with the command that allows the access, so a caller can add flags. */
 export class HostAccessError extends FleetError {}
@@ -120,4 +124,32 @@ export function withMarkedVolumes(
   before?: ServiceSpec,
 ): ServiceSpec {
   return reachesHosts(view, person) ? spec : withPlainVolumes(spec, volumesToMark(spec, before));
+}
+
+/**
+ * Returns `previous` with the versions of secrets and configs that `current` uses. A rollback that
+ * undoes or repeats a rotation then counts as no gain.
+ */
+function withoutRotations(
+  view: View,
+  previous: ServiceSpec,
+  current: ServiceSpec,
+): ServiceSpec {
+  let spec = previous;
+  for (const kind of ["secret", "config"] as const) {
+    const used = fileIds(current.TaskTemplate?.ContainerSpec, kind);
+    const older = new Map(used.map((id) => [nextVersion(view, kind, id), id]));
+    for (const id of fileIds(previous.TaskTemplate?.ContainerSpec, kind)) {
+      const other = older.get(id) ?? nextVersion(view, kind, id);
+      if (other !== undefined && used.includes(other)) spec = withVersions(spec, kind, id, other);
+    }
+  }
+  return spec;
+}
+
+/** Deployers can write the label on their own objects, so it counts only within one stack. */
+function nextVersion(view: View, kind: FileKind, id: string): string | undefined {
+  const labels = view.get(kind, id)?.Spec.Labels;
+  const next = view.get(kind, labels?.[SUPERSEDED_LABEL] ?? "");
+  return stackOf(next?.Spec.Labels) === stackOf(labels) ? next?.ID : undefined;
 }

@@ -6,9 +6,8 @@ import { containerKey, type Task, type TaskStatus } from "../../model/tasks/task
 import { mayMove } from "../../model/tasks/task_transitions.ts";
 import type { Change, View } from "../../model/view.ts";
 import { poorHealth } from "../../model/tasks/task_health.ts";
-import { isDown } from "../../model/tasks/task_restarts.ts";
+import { isDown, isUp } from "../../model/tasks/task_restarts.ts";
 import { MAX_SENTENCE } from "../../model/calls/bounded_reports.ts";
-import { rejoined } from "./rejoined.ts";
 import { isLaterLife } from "../../model/containers/kept_containers.ts";
 
 /** A node reported a container as belonging to one task, but another task already owns it. */
@@ -109,4 +108,24 @@ export function isKnown(a: TaskStatus, b: TaskStatus): boolean {
     a.ContainerStatus?.PID === b.ContainerStatus?.PID &&
     (a.PortStatus === b.PortStatus ||
       JSON.stringify(a.PortStatus ?? {}) === JSON.stringify(b.PortStatus ?? {}));
+}
+
+const pidOf = ({ Status }: Task): number => Status.ContainerStatus?.PID ?? 0;
+
+/**
+ * A member that its node starts again enters the namespaces that its owners have at that time. So
+ * this binds its new process to the processes of the owners that have started before it.
+ */
+function rejoined(before: Task, task: Task, find: (id: string) => Task | undefined): Task {
+  const isRestarted = before.Status.State === "running" && isUp(task.Status) &&
+    pidOf(task) !== pidOf(before);
+  if (!task.Joins || !isRestarted) return task;
+  const Joins = task.Joins.map((join) => {
+    const owner = find(join.TaskID);
+    // Both times are from the clock of one node.
+    const isEarlier = owner && isUp(owner.Status) &&
+      (owner.Status.Timestamp ?? "") <= (task.Status.Timestamp ?? "");
+    return isEarlier ? { ...join, PID: pidOf(owner) } : join;
+  });
+  return { ...task, Joins };
 }

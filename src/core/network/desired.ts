@@ -11,9 +11,8 @@ import {
 import { ownerOf, ownersWithWayOut } from "./confined.ts";
 import type { DesiredNetwork, Remote } from "./desired_network.ts";
 import { ESP_OVERHEAD } from "./esp.ts";
-import type { Picture } from "./picture.ts";
+import { type Picture, withOneHolder } from "./picture.ts";
 import { companionsOn, type Opening, openingsOn } from "./openings.ts";
-import { withOneHolder } from "./one_holder.ts";
 import { isIPv4 } from "../../base/addresses.ts";
 import { isMachineAddress, isSameFamily } from "../../model/nodes/machine_address.ts";
 import { type EngineTask, engineTasks, standIns } from "./engine_ports.ts";

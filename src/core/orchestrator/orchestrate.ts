@@ -1,8 +1,6 @@
 import { unreachable } from "../../base/assert.ts";
 import { modeOf } from "../../model/services/service.ts";
-import { backdateTasks } from "./backdating.ts";
-import { balancePlainTasks } from "./balanced.ts";
-import { Draft } from "./draft.ts";
+import { Draft, MAX_TOUCHED } from "./draft.ts";
 import { reconcileGlobal } from "./global.ts";
 import { reconcileGlobalJob, reconcileReplicatedJob } from "./jobs.ts";
 import { createContainers, markKept } from "./kept.ts";
@@ -12,10 +10,14 @@ import type { StoredFeature } from "../../model/objects.ts";
 import type { Config } from "../../model/files/config.ts";
 import type { Secret } from "../../model/files/secret.ts";
 import type { FileKind } from "../../model/files/file_versions.ts";
-import type { View } from "../../model/view.ts";
+import type { Change, View } from "../../model/view.ts";
 import type { Task } from "../../model/tasks/task.ts";
 import { StopOrder, TURN_POLL_MS } from "../data/jobs/stop_order.ts";
-import { isWanted } from "./slots.ts";
+import { isWanted, newestFirst } from "./slots.ts";
+import { timeText } from "../../model/meta.ts";
+import { isPlain, mayHavePlainTasks } from "../../model/containers/plain.ts";
+import { isTerminal } from "../../model/tasks/task_state.ts";
+import { hasOldSpec } from "./dirty.ts";
 
 /** What a feature does in each pass over a service, before and after its tasks are decided. */
 export interface OrchestratorFeature extends StoredFeature {
@@ -83,4 +85,37 @@ function removeAll(
     else if (!stays(task)) draft.raise(task, "remove");
   }
   return draft.outcome();
+}
+
+/**
+ * Dates the service's tasks before now, if the cluster's clock was set back and one is from the
+ * future. Many rules compare a task's `CreatedAt` with that of other tasks, with a node's loss or
+ * with the start of a deployment. The oldest task comes first, so that the order also holds while
+ * only some of the changes are stored.
+ */
+function backdateTasks({ view, nowMs }: Situation, serviceId: string): Change[] {
+  const tasks = [...view.tasksOfService(serviceId)];
+  const now = timeText(nowMs);
+  if (tasks.every(({ CreatedAt }) => CreatedAt <= now)) return [];
+  const changes: Change[] = [];
+  for (const [index, task] of tasks.sort(newestFirst).entries()) {
+    const createdAt = timeText(nowMs - 1 - index);
+    if (task.CreatedAt < createdAt) break;
+    changes.push({ op: "update", table: "task", object: task, createdAt });
+  }
+  return changes.reverse().slice(0, MAX_TOUCHED);
+}
+
+/**
+ * A service that gets more replicas keeps its container, as under Compose. That container keeps its
+ * address too, so the allocator gives the service a new virtual one.
+ */
+function balancePlainTasks(draft: Draft): void {
+  const { service } = draft;
+  if (draft.isFull || !mayHavePlainTasks(service) || isPlain(service.Spec)) return;
+  for (const task of [...draft.tasks()].filter(({ Plain }) => Plain)) {
+    const { Plain: _, ...balanced } = task;
+    const mayRun = task.Kept || !isTerminal(task.Status.State);
+    if (mayRun && !hasOldSpec(service, task)) draft.amend(balanced);
+  }
 }

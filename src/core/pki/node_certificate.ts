@@ -22,6 +22,7 @@ const UNITS = { manager: "swarm-manager", worker: "swarm-worker" } as const;
  * or line breaks.
  */
 const ID = /^[0-9A-Za-z_-]{1,64}$/;
+const DAY_MINUTES = 24 * 60;
 
 /**
  * Everything in a node's certificate except the public key. The public key is the only part that is
@@ -101,4 +102,16 @@ export function nodeNames(
     organization: clusterId,
     dnsNames: [unit, nodeId, ...(role === "manager" ? [CA_NAME] : [])],
   };
+}
+
+/** Describes a difference between two clocks that is too large for new certificates. */
+export function skewSentence(ownMs: number, otherMs: unknown, other: string): string | undefined {
+  if (typeof otherMs !== "number" || Math.abs(otherMs - ownMs) <= BACKDATE_MS) return undefined;
+  const minutes = Math.round(Math.abs(otherMs - ownMs) / 60_000);
+  const amount = minutes < 2 * DAY_MINUTES
+    ? `${minutes} minutes`
+    : `${Math.round(minutes / DAY_MINUTES)} days`;
+  return `this machine's clock is ${amount} ${
+    ownMs > otherMs ? "ahead of" : "behind"
+  } that of ${other}`;
 }

@@ -12,11 +12,10 @@ import type { AppVerdict } from "../../model/app_verdict.ts";
 import type { Figure } from "../../model/metrics/figure.ts";
 import type { Check, Notice, Problem, ProblemList, Recovery } from "../../model/problem.ts";
 import { addressChecks } from "./addresses.ts";
-import { publicPortChecks } from "./public_ports.ts";
+import { carriedRuleChecks, publicPortChecks } from "./public_ports.ts";
 import { versionChecks } from "./versions.ts";
 import type { Absence } from "../../model/nodes/absence.ts";
 import type { Node } from "../../model/nodes/node.ts";
-import { carriedRuleChecks } from "./carried_rules.ts";
 
 /** What a feature tells about its own state. */
 export interface WatchedFeature extends WaysBack {

@@ -4,18 +4,26 @@ import { type Node, nodeName } from "../../model/nodes/node.ts";
 import type { View } from "../../model/view.ts";
 import { hostNameNotes } from "../../model/networks/host_name_notes.ts";
 import { slotsInNeed } from "../data/location/slots_in_need.ts";
-import { action, type Check, fine } from "../../model/problem.ts";
+import { action, type Check, fine, type Problem } from "../../model/problem.ts";
 import { DOCTOR } from "../../model/app_words.ts";
 import type { Action, NextStep } from "../../model/app_verdict.ts";
 import type { Managers } from "../../model/cluster/tolerance.ts";
-import { engineProblem } from "./engines.ts";
 import { idleMachines } from "./absent_nodes.ts";
 import { isWanted } from "./failures.ts";
-import { faultsOf } from "./faults.ts";
 import type { Absence } from "../../model/nodes/absence.ts";
 import { isShutOut } from "../../model/upgrade/format.ts";
+import {
+  ENGINE_GONE,
+  type EngineGone,
+  FAULT_KINDS,
+  type FaultRule,
+} from "../../base/fault_kinds.ts";
 
 const REBOOT_MS = 15 * 60_000;
+const TITLES: Readonly<Record<EngineGone, string>> = {
+  "engine-frozen": "Docker Engine is frozen",
+  "engine-stopped": "Docker Engine is stopped",
+};
 
 /** What is known of the nodes besides their records. */
 interface Contacts extends Managers {
@@ -192,4 +200,47 @@ function removal(view: View, node: Node, absence: Absence | undefined): Action[]
   return node.Spec.Role === "manager"
     ? [action("Demote machine…", `#/node/${node.ID}/demote`)]
     : [action("Remove machine…", `#/node/${node.ID}/remove`)];
+}
+
+/**
+ * Tells a node that is silent because of its engine from a node whose agent has stopped. An agent
+ * says what has happened to its engine before it ends its session.
+ */
+function engineProblem(node: Node): Problem | undefined {
+  const Kind = ENGINE_GONE.find((kind) => node.Description?.Faults?.[kind] !== undefined);
+  if (Kind === undefined) return undefined;
+  return {
+    Kind,
+    Severity: node.Status.State === "down" ? "error" : "warning",
+    Title: TITLES[Kind],
+    Subject: nodeName(node),
+    Sentence: `by its agent's last report, ${FAULT_KINDS[Kind].sentence}`,
+    Plain: FAULT_KINDS[Kind].sentence,
+    ...(Kind === "engine-stopped" && {
+      Next: { Aim: `To start it, type on ${nodeName(node)}`, Command: "systemctl start docker" },
+    }),
+    WayOut: FAULT_KINDS[Kind].wayOut,
+    Page: `#/node/${node.ID}`,
+  };
+}
+
+/** A node gives only kinds and reasons, so it cannot put a command of its own into a way out. */
+export function* faultsOf(node: Node): Iterable<Problem> {
+  const reasons = node.Description?.Faults;
+  if (!reasons) return;
+  for (
+    const [Kind, { sentence, wayOut, isError, title }] of Object.entries<FaultRule>(FAULT_KINDS)
+  ) {
+    const reason = reasons[Kind];
+    if (reason === undefined) continue;
+    yield {
+      Kind,
+      Severity: isError ? "error" : "warning",
+      Title: title ?? "A machine reports a failure",
+      Subject: nodeName(node),
+      Sentence: reason ? `${sentence}: ${reason}` : sentence,
+      WayOut: wayOut,
+      Page: `#/node/${node.ID}`,
+    };
+  }
 }

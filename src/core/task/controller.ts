@@ -8,6 +8,7 @@ import type {
 import type { NodeDescription } from "../../model/nodes/node.ts";
 import type { PortConfig } from "../../model/services/service_spec.ts";
 import type { PoorHealth } from "../../model/tasks/task_health.ts";
+import { sentenceOf, type Wait } from "../../model/tasks/wait.ts";
 
 /** The result of a task's program. */
 export interface Exit {
@@ -145,5 +146,12 @@ export class InterruptedError extends Error {
 export class StartError extends Error {
   constructor(message: string, readonly fault: Fault | undefined) {
     super(message);
+  }
+}
+
+/** The node holds back a start. The step is retried, and the task's status has the reason. */
+export class HeldError extends TemporaryError {
+  constructor(readonly wait: Wait) {
+    super(sentenceOf(wait));
   }
 }

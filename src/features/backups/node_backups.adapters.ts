@@ -19,9 +19,9 @@ import type { Saved } from "./save/adapters/final_snapshot.ts";
 import { StackRecords } from "./stack_records.adapters.ts";
 import { Snapshots, type Tidying } from "./repository/adapters/snapshots.ts";
 import type { Faults } from "@/src/base/faults.ts";
-import { ensureReserve } from "./repository/adapters/reserve.ts";
+import { ensureReserve } from "./repository/adapters/full_repository.ts";
 import { BackupLists } from "./repository/adapters/backup_lists.ts";
-import { endOrphans } from "./repository/adapters/stop_restic.ts";
+import { endOrphans } from "./repository/adapters/own_runs.ts";
 
 /** Backs up and restores this node's volumes. */
 export class NodeBackups {

@@ -6,7 +6,7 @@ import { checkStack } from "@/src/core/access/changes.ts";
 import { read } from "@/src/api/routes/read.ts";
 import { type Route, route } from "@/src/api/routes/route.ts";
 import { bool, list, obj, opt, str } from "@/src/model/json.ts";
-import { backupSchedules } from "./schedules/core/backup_schedules.ts";
+import { backupSchedules } from "./schedules/core/stack_schedules.ts";
 import { stackStatus, stackStatuses } from "./schedules/core/stack_backup_status.ts";
 import { ALL_STACKS, type RecordSeal } from "./records/model/stack_backup.ts";
 import { PlanBody } from "./backup.routes.ts";

@@ -5,8 +5,7 @@ import { messageOf } from "@/src/base/errors.ts";
 import { type NodeCalls, serveCalls } from "@/src/roles/exchange/node_calls.ts";
 import type { Host } from "@/src/features/node_part.ts";
 import { LanCard } from "./lan_card.adapters.ts";
-import type { Sight } from "./model/floating.ts";
-import { FLOATING_CALLS } from "./model/floating_calls.ts";
+import { FLOATING_CALLS, type Sight } from "./model/floating.ts";
 import { NodeAddresses } from "./node_addresses.node.ts";
 import { takesTraffic } from "@/src/model/tasks/task_restarts.ts";
 

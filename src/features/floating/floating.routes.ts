@@ -9,7 +9,7 @@ import { bool, list, obj, opt, str } from "@/src/model/json.ts";
 import { type Node, nodeName } from "@/src/model/nodes/node.ts";
 import { checkSights, checkWanted } from "./core/methods.ts";
 import { listFloating } from "./core/problems.ts";
-import { FLOATING_CALLS } from "./model/floating_calls.ts";
+import { FLOATING_CALLS } from "./model/floating.ts";
 
 const AddBody = obj({ Address: str, Nodes: opt(list(str)), Force: opt(bool) });
 

@@ -4,8 +4,7 @@ import { isSameJson } from "@/src/base/same_json.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import type { Leader } from "@/src/roles/manager/cluster_work.ts";
 import { chooseMembers } from "./core/members.ts";
-import type { Floating, Member } from "./model/floating.ts";
-import { FLOATING_CALLS } from "./model/floating_calls.ts";
+import { type Floating, FLOATING_CALLS, type Member } from "./model/floating.ts";
 
 /** After a change of an address or a node, this many rounds follow each other quickly. */
 const QUICK_ROUNDS = 6;

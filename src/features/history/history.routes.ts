@@ -2,8 +2,7 @@ import { plainNumber, plainText } from "@/src/api/routes/query.ts";
 import { read } from "@/src/api/routes/read.ts";
 import { publicRoute, type Route } from "@/src/api/routes/route.ts";
 import { searchHistory } from "./core/search.ts";
-import type { HistoryEntry } from "./model/happening.ts";
-import { publicEntry } from "./model/public_entry.ts";
+import { type HistoryEntry, publicEntry } from "./model/happening.ts";
 
 /** `since` and `until` are seconds since 1970. `app` is the name of a stack or a service. */
 export const historyRoute: Route = publicRoute(

@@ -10,7 +10,7 @@ import { registryRoutes } from "./routes/registries.ts";
 import { checkImages } from "./core/rights.ts";
 import { findImage } from "./model/stored_images.ts";
 import { ownImages } from "./model/own_images.ts";
-import { builtFor } from "./model/built_for.ts";
+import { builtFor } from "./model/stand_in.ts";
 import { sight } from "./core/sight.ts";
 
 export const images: Feature<OwnImages> = {

@@ -6,10 +6,12 @@ import { findImage, isReachable } from "./model/stored_images.ts";
 import { type ImageUse, ownImage } from "./model/own_images.ts";
 import { IMAGE_CALLS, type ImageOrigin } from "./model/image_calls.ts";
 import { type Rescue, rescuedImage, rescueName } from "./model/rescued_image.ts";
-import { maybeStoreFromEngine } from "./store_from_engine.calls.ts";
+import { takesWork } from "@/src/model/nodes/working_nodes.ts";
 
 /** The most engines that are asked for one image. */
 const MAX_ASKED = 5;
+/** The most nodes that are asked for one image. */
+const MAX_ASKED_ENGINES = 3;
 
 /** The leader's link to the nodes and to the store. */
 export interface RescueLink extends NodeLink {
@@ -105,4 +107,38 @@ function nodesToAsk(view: View, image: string): string[] {
   return [...new Set([...users, ...managers.map(({ ID }) => ID)])]
     .filter((id) => view.get("node", id)?.Status.State === "ready")
     .slice(0, MAX_ASKED);
+}
+
+interface Request {
+  /** The image as a spec names it. Only one with a digest can be stored. */
+  readonly image: string;
+  /** A node that has run the image, besides those that still have a task with it. */
+  readonly nodeId?: string | undefined;
+  /** Limits the call to an image for which a deployment has found no registry. */
+  readonly onlyHeld: boolean;
+}
+
+/**
+ * Stores an image in the cluster from the engine of a node that runs it. A single machine keeps a
+ * local image only in its engine, and other nodes need it once the cluster has grown. Resolves to
+ * false if no node's engine has the image.
+ * @throws FleetError if storing it fails
+ */
+export async function maybeStoreFromEngine(
+  link: NodeLink & { readonly store: View },
+  { image, nodeId, onlyHeld }: Request,
+  signal: AbortSignal,
+): Promise<boolean> {
+  if (!image.includes("@")) return false;
+  const call = IMAGE_CALLS["image-store"];
+  const users = [...link.store.all("task")]
+    .filter(({ Spec, RunningAt }) => RunningAt && Spec.ContainerSpec?.Image === image)
+    .map(({ NodeID }) => NodeID);
+  const nodes = [...new Set([nodeId, ...users])]
+    .flatMap((id) => link.store.get("node", id ?? "") ?? [])
+    .filter(takesWork);
+  for (const { ID } of nodes.slice(0, MAX_ASKED_ENGINES)) {
+    if (await callNode(link, ID, call, { image, onlyHeld }, { signal })) return true;
+  }
+  return false;
 }

@@ -1,6 +1,6 @@
 import { FleetError } from "@/src/base/errors.ts";
 import { repoSecretName } from "./repo.model.ts";
-import { asActor } from "@/src/api/actor.ts";
+import { asActor } from "@/src/api/backend_wrappers.ts";
 import type { Backend } from "@/src/api/backend.ts";
 import { bodyText } from "@/src/api/ui/body.ts";
 

@@ -2,8 +2,8 @@
 import { FILE_CALLS } from "./project_files/model/file_calls.ts";
 import { ENGINE_IMAGE_CALLS } from "./images/model/engine_image_calls.ts";
 import { PLACEMENT_CALLS } from "./placement/placement_calls.model.ts";
-import { SHARING_CALLS } from "./networks/sharing_calls.model.ts";
-import { TAKEOVER_CALLS } from "./takeover/model/takeover_calls.ts";
+import { SHARING_CALLS } from "./networks/local_network.model.ts";
+import { TAKEOVER_CALLS } from "./takeover/model/compose_projects.ts";
 
 export const STACK_CALLS = {
   ...FILE_CALLS,

@@ -20,8 +20,8 @@ import { bool, type Infer, list, obj, opt, str } from "@/src/model/json.ts";
 import { SecretSpec } from "@/src/model/files/secret.ts";
 import { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { currentVersion, findVersion, stacksWithVersions } from "./versions/core/history.ts";
-import { recordOf, versionsOf } from "./overview/version_summaries.core.ts";
-import { bounded } from "./versions/core/version_limits.ts";
+import { listedStack, recordOf, stackDetails, versionsOf } from "./overview/stack_details.core.ts";
+import { bounded } from "./versions/core/keep_version.ts";
 import { EjectRequest } from "./takeover/model/eject.ts";
 import { shownProject } from "./versions/model/version_files.ts";
 import { DeployRequest, logFields } from "./request/request.model.ts";
@@ -36,7 +36,6 @@ import { nextMark, nextRecord } from "./deploy/handlers/follow.ts";
 import { upgraded } from "@/src/api/front/upgrade.ts";
 import { clientOf } from "./one_offs/life_cycle.core.ts";
 import { STREAM_HEADER } from "@/src/api/front/front.ts";
-import { listedStack, stackDetails } from "./overview/stack_details.core.ts";
 
 const AbortedBody = obj({ File: str, Reason: str, ...logFields });
 const ImportBody = obj({
@@ -274,7 +273,7 @@ export const stackRoutes: readonly Route[] = [
     sight: "stack",
     dashboard: "operator",
     async serve(c, parts) {
-      const { removeStack } = await import("./down/handlers/remove_stack.ts");
+      const { removeStack } = await import("./down/handlers/take_down.ts");
       await removeStack(parts, stackIn(c), c.req.raw.signal);
       return c.body(null, 204);
     },

@@ -1,6 +1,10 @@
 /** A node's report on what fills its disks. */
 import { type Infer, int, list, obj, oneOf, opt, str } from "../json.ts";
 
+/** A disk is low, or full, when less than this share of it is free. */
+export const LOW_DISK = 0.1;
+export const FULL_DISK = 0.02;
+
 /**
  * What can fill a node's disks. `aside` is data that fleet has set aside instead of deleting it,
  * `copies` are copies of other nodes' data, and `other` is the rest of a disk's used space.

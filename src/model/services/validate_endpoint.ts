@@ -1,6 +1,6 @@
 /** Checks the endpoint mode and the published ports in a service's spec. */
 import type { PortConfig, ServiceSpec } from "./service_spec.ts";
-import { areApart, portUses } from "../ports/port_uses.ts";
+import { areApart, portUses } from "../ports/port_clashes.ts";
 import { badField } from "../field_error.ts";
 import { checkPortCount } from "../ports/port_ranges.ts";
 

@@ -4,7 +4,12 @@ import { MissingProgram } from "../../base/installed.ts";
 import type { MeshKind } from "../../core/network/balancing/balancer.ts";
 import type { Balancing } from "../../core/network/balancing/balancing.ts";
 import { hasProxy } from "../../core/network/declared_ports.ts";
-import { type Hides, hidingNames } from "../../core/network/names/hiding_names.ts";
+import {
+  type EngineNames,
+  engineNames,
+  type Hides,
+  hidingNames,
+} from "../../core/network/names/engine_names.ts";
 import { nameTable } from "../../core/network/names/name_table.ts";
 import { avoiding, watchedPeers, watchedTasks } from "../../core/network/peers/avoidance.ts";
 import { NO_SILENT_PEERS, type SilentPeers } from "../../core/network/peers/detector.ts";
@@ -22,7 +27,6 @@ import type { ConnectionResets } from "./connection_resets.ts";
 import { NetworkPasses, type PassOptions } from "./network_passes.ts";
 import { NetworkWaiters } from "./network_waiters.ts";
 import type { PeerWatch } from "./peer_watch.ts";
-import { type EngineNames, engineNames } from "../../core/network/names/engine_names.ts";
 import type { ClosedApps } from "./closed_apps.ts";
 
 export interface NetworkSyncOptions extends PassOptions {

@@ -4,12 +4,12 @@ import {
   type Executor,
   type Exit,
   exitSentence,
+  HeldError,
   InterruptedError,
   isSuccess,
   type TaskFacts,
   TemporaryError,
 } from "../../core/task/controller.ts";
-import { HeldError } from "../../core/task/held_error.ts";
 import {
   afterRun,
   afterStart,

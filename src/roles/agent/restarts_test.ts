@@ -5,7 +5,7 @@ import { makeTask } from "@/tests/support/make_task.ts";
 import { ManualClock } from "@/tests/support/manual_clock.ts";
 import { silentLogger } from "../../base/log.ts";
 import { SeededRandom } from "../../base/random.ts";
-import { HeldError } from "../../core/task/held_error.ts";
+import { HeldError } from "../../core/task/controller.ts";
 import { RULES_LABEL } from "../../model/stacks/compose_labels.ts";
 import type { RestartPolicy } from "../../model/services/service_spec.ts";
 import type { Assignment } from "../../model/calls/session.ts";

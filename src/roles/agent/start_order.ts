@@ -1,6 +1,5 @@
 import { abortable } from "../../base/abortable.ts";
-import type { Controller } from "../../core/task/controller.ts";
-import { HeldError } from "../../core/task/held_error.ts";
+import { type Controller, HeldError } from "../../core/task/controller.ts";
 import { type Awaited, awaitedNames, forerunners } from "../../core/task/start_order.ts";
 import type { Task, TaskStatus } from "../../model/tasks/task.ts";
 import type { Wait } from "../../model/tasks/wait.ts";

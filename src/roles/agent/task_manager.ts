@@ -1,7 +1,11 @@
 import { sleep } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
-import { type Controller, type Exit, TemporaryError } from "../../core/task/controller.ts";
-import { HeldError } from "../../core/task/held_error.ts";
+import {
+  type Controller,
+  type Exit,
+  HeldError,
+  TemporaryError,
+} from "../../core/task/controller.ts";
 import { type AfterExit, released, step } from "../../core/task/step.ts";
 import { compareStates, isTerminal } from "../../model/tasks/task_state.ts";
 import type { Task, TaskStatus } from "../../model/tasks/task.ts";

@@ -6,12 +6,19 @@ import type { ControlArgs, ControlMethod, ControlResult } from "../../core/contr
 import type { View } from "../../model/view.ts";
 import type { Trust } from "../node/ports.ts";
 import { type ExternalCa, prepareRootChange } from "./external_ca.ts";
-import { performAsUser } from "./audited_calls.ts";
 import type { RaftRunner } from "./raft_runner.ts";
 import type { ContextExtras } from "./write_context.ts";
 import { methodRefusal, throughGate } from "../../core/control/gate_checks.ts";
 import type { WatchedView } from "./control_loop.ts";
 import { untilVersions } from "./gated_work.ts";
+import { auditRefusal, isRefusal, performAudited } from "../../core/control/audit.ts";
+import { perform } from "../../core/control/perform.ts";
+
+/**
+ * Maximum number of concurrent audit-log writes for refused calls. Refusals beyond the limit are
+ * not recorded, because a flood of entries would not help a reader of the log.
+ */
+const MAX_NOTES = 16;
 
 /** Identifies the caller of a control method, and the trace that the call belongs to. */
 export interface Caller {
@@ -166,4 +173,39 @@ export class ControlCalls {
     const { trust, external, clock } = this.#options;
     return prepareRootChange(this.#manager.store, args, { trust, external, nowMs: clock.now() });
   }
+}
+
+let notes = 0;
+
+/**
+ * Performs a control method in one transaction. If the call comes from a user, the same transaction
+ * adds an entry to the audit log (`volume.report` is never logged). If the call is refused, the
+ * refusal is logged in a separate transaction.
+ */
+export function performAsUser<M extends ControlMethod>(
+  write: <T>(run: (context: ControlContext) => T) => Promise<T>,
+  { method, args, asker }: { method: M; args: ControlArgs<M>; asker: Asker | undefined },
+): Promise<ControlResult<M>> {
+  if (!asker || method === "volume.report") {
+    return write((context) => perform(context, method, args));
+  }
+  if (method === "access.refuse") {
+    const { method: asked, about, refusal } = args as ControlArgs<"access.refuse">;
+    return write((context) => {
+      auditRefusal(context, asked, about, asker, refusal);
+      return perform(context, method, args);
+    });
+  }
+  return write((context) => performAudited(context, method, args, asker)).catch(
+    (error: unknown) => {
+      if (isRefusal(error) && notes < MAX_NOTES) {
+        notes++;
+        const refused = (context: ControlContext) =>
+          auditRefusal(context, method, args, asker, error.message);
+        // The caller gets the refusal at once, whether or not its audit entry can be written.
+        void write(refused).catch(() => {}).finally(() => notes--);
+      }
+      throw error;
+    },
+  );
 }

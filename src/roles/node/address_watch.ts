@@ -1,17 +1,22 @@
 import { Sleeper, untilBeat } from "../../base/clock.ts";
-import { messageOf } from "../../base/errors.ts";
+import { FleetError, messageOf } from "../../base/errors.ts";
 import { followAddresses, haveSameAddresses } from "./address_choice.ts";
 import { type Identity, saveIdentity } from "./identity.ts";
-import { ensureAddressRecorded } from "./manager_address.ts";
 import { announceAddress } from "./manager_search.ts";
 import type { FleetNodeOptions } from "./node_options.ts";
 import type { Running } from "./running.ts";
+import { isIP, parseHostPort } from "../../base/addresses.ts";
+import { rolesOf } from "../../core/pki/route_roles.ts";
+import type { RouteTable } from "../../model/calls/rpc.ts";
+import type { Manager } from "../manager/manager.ts";
+import { assertManager } from "./admission.ts";
 
 /** The period of heartbeats, so that an idle agent does not wake more often. */
 const LOOK_EVERY_MS = 5_000;
 /** A manager that has moved announces itself every second for this long, and then at each look. */
 const EAGER_MS = 60_000;
 const EAGER_EVERY_MS = 1_000;
+const ROUTE = "raft.address";
 
 /** Returns the identity with the machine's present addresses, and stores it if possible. */
 export function followMachine(
@@ -66,4 +71,38 @@ export async function watchAddresses(
       logger.log("warn", `other nodes may not know this node's address yet: ${lastFailure}`);
     }
   }
+}
+
+export function registerAddressRoute(table: RouteTable, manager: () => Manager): void {
+  table.route(ROUTE, rolesOf(ROUTE), async (body, { peer }) => {
+    assertManager(manager(), peer);
+    const addr = String((body as { addr?: unknown } | null)?.addr);
+    const { host, port } = parseHostPort(addr, 0);
+    if (peer.role === "anonymous" || !isIP(host) || port === 0) {
+      throw new FleetError("invalid", "addr: expected the address this manager listens on");
+    }
+    await record(manager(), peer.nodeId, addr);
+    return null;
+  });
+}
+
+/** Keeps this manager's address in the store up to date. Does nothing without a leader. */
+async function ensureAddressRecorded(
+  manager: Manager,
+  addr: string,
+  signal: AbortSignal,
+): Promise<void> {
+  const { nodeId, store, runner } = manager;
+  if ((store.get("node", nodeId)?.ManagerAddr ?? addr) === addr || runner.leader === "") return;
+  await manager.onLeader(ROUTE, { addr }, () => record(manager, nodeId, addr), signal);
+}
+
+/** Accepts another manager's stored address, because DHCP can swap two addresses. */
+function record(leader: Manager, nodeId: string, addr: string): Promise<void> {
+  return leader.write(({ tx }) => {
+    const node = tx.get("node", nodeId);
+    if (node?.ManagerAddr && node.ManagerAddr !== addr) {
+      tx.update("node", { ...node, ManagerAddr: addr });
+    }
+  });
 }

@@ -6,7 +6,7 @@ import type { TlsCredentials } from "../../model/calls/rpc.ts";
 import type { IssueReply } from "../manager/certificate_authority.ts";
 import { DEFAULT_PORT } from "../../model/nodes/node_ports.ts";
 import type { NodeNetwork, Trust } from "./ports.ts";
-import { skewSentence } from "../../core/pki/clock_skew.ts";
+import { skewSentence } from "../../core/pki/node_certificate.ts";
 import type { JoinPreview, PublicPorts } from "../../model/ports/node_mesh.ts";
 import { OWN_LEVELS } from "../../model/upgrade/format.ts";
 

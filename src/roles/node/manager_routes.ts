@@ -25,7 +25,7 @@ import { registerAttachmentRoutes } from "./attachments.ts";
 import { JoinDoor } from "./join_door.ts";
 import { registerRetirement } from "./key_retirement.ts";
 import type { Trust } from "./ports.ts";
-import { registerAddressRoute } from "./manager_address.ts";
+import { registerAddressRoute } from "./address_watch.ts";
 import { callersAddress, registerTunnelRoutes } from "./tunnel/meeting.ts";
 import type { Runtime } from "../runtime.ts";
 import { overlaySubnets } from "../../core/control/networks.ts";

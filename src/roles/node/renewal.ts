@@ -15,7 +15,7 @@ import type { IssueReply } from "../manager/certificate_authority.ts";
 import { renewalText } from "../manager/expired_renewal.ts";
 import type { HeldCredentials } from "./identity.ts";
 import type { NodeNetwork, Trust } from "./ports.ts";
-import { skewSentence } from "../../core/pki/clock_skew.ts";
+import { skewSentence } from "../../core/pki/node_certificate.ts";
 import type { Runtime } from "../runtime.ts";
 
 /**

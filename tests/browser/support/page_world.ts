@@ -21,7 +21,7 @@ import type { DayFigures } from "@/src/model/metrics/day_figures.ts";
 import type { Node } from "@/src/model/nodes/node.ts";
 import type { Service } from "@/src/model/services/service.ts";
 import type { Task, TaskStatus } from "@/src/model/tasks/task.ts";
-import { loadUiAssets } from "@/src/wiring/ui_assets.ts";
+import { loadUiAssets } from "@/src/wiring/ui.ts";
 import { api } from "../../scenario/cluster_api.ts";
 import { cuttablePort } from "./cuttable_port.ts";
 import { FEATURES } from "@/src/wiring/features.ts";

@@ -1,6 +1,6 @@
 import { must } from "@/src/adapters/lab_hosts/process.ts";
 import type { LabHost } from "@/src/adapters/lab_hosts/host.ts";
-import { proxySpec } from "@/src/features/domains/core/proxy_service.ts";
+import { proxySpec } from "@/src/features/domains/core/domains.ts";
 
 /** Writes an image archive that contains this machine's HAProxy and its libraries. */
 const SCRIPT = `set -e

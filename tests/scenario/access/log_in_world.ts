@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { realRandom } from "@/src/adapters/host/real_clock.ts";
 import { createUi } from "@/src/api/ui/app.ts";
 import { UiSessions } from "@/src/api/ui/sessions.ts";
-import { performAsUser } from "@/src/roles/manager/audited_calls.ts";
+import { performAsUser } from "@/src/roles/manager/control_calls.ts";
 import { noSignOn } from "../../support/fake_access.ts";
 import { ManualClock } from "../../support/manual_clock.ts";
 import { api } from "../cluster_api.ts";

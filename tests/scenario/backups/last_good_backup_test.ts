@@ -1,7 +1,7 @@
 /** What the leader and the routes do about data that was lost between two backups. */
 import assert from "node:assert/strict";
 import { gapProblems } from "@/src/features/backups/save/core/gap_problems.ts";
-import { lineagesOf } from "@/src/features/backups/records/core/lineage.ts";
+import { lineagesOf } from "@/src/features/backups/records/core/backup_results.ts";
 import { planRestores } from "@/src/features/backups/restore/core/restore_plan.ts";
 import type { DataLoss } from "@/src/model/data/data_loss.ts";
 import { timeText } from "@/src/model/meta.ts";

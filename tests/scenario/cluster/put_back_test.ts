@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { SeededRandom } from "@/src/base/random.ts";
 import { initialClusterSpec } from "@/src/core/control/cluster.ts";
-import { faultsOf } from "@/src/core/problems/faults.ts";
+import { faultsOf } from "@/src/core/problems/nodes.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { Assignment } from "@/src/model/calls/session.ts";
 import { dropOtherManagers } from "@/src/roles/manager/force_new_cluster.ts";

@@ -10,7 +10,7 @@ import {
 import { findReach } from "@/src/core/dispatcher/reach.ts";
 import { desiredState } from "@/src/core/network/desired.ts";
 import { applyToPicture, EMPTY_PICTURE } from "@/src/core/network/picture.ts";
-import { publicPortChecks } from "@/src/core/problems/public_ports.ts";
+import { carriedRuleChecks, publicPortChecks } from "@/src/core/problems/public_ports.ts";
 import {
   internetAddresses,
   internetAddressesOf,
@@ -25,7 +25,6 @@ import type { Assignment } from "@/src/model/calls/session.ts";
 import { chosenAs } from "@/src/model/ports/exposure.ts";
 import { appAddress } from "@/src/features/floating/model/app_address.ts";
 import { closedNotes } from "@/src/model/ports/public_ports.ts";
-import { carriedRuleChecks } from "@/src/core/problems/carried_rules.ts";
 
 const PUBLIC = "203.0.113.1";
 

@@ -3,7 +3,7 @@ import { sleep } from "@/src/base/clock.ts";
 import { textOf } from "@/src/base/http/answer.ts";
 import { resultOf } from "@/src/base/http/result_lines.ts";
 import { PROXY_CALLS } from "@/src/features/domains/model/proxy_calls.ts";
-import { FLOATING_CALLS } from "@/src/features/floating/model/floating_calls.ts";
+import { FLOATING_CALLS } from "@/src/features/floating/model/floating.ts";
 import { IMAGE_CALLS } from "@/src/features/images/model/image_calls.ts";
 import { STACK_CALLS } from "@/src/features/stacks/stack_calls.model.ts";
 import { UPDATE_CALLS } from "@/src/features/updates/job/model/update_calls.ts";

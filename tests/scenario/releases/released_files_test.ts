@@ -26,7 +26,7 @@ import { DAY_STEP_MS } from "@/src/model/metrics/day_steps.ts";
 import { loadIdentity } from "@/src/roles/node/identity.ts";
 import { loadTunnel } from "@/src/roles/node/tunnel/stored.ts";
 import { FEATURES } from "@/src/wiring/features.ts";
-import { nodeFiles } from "@/src/wiring/node_files.ts";
+import { nodeFiles } from "@/src/wiring/node.ts";
 import { OneContainer } from "../../support/backup_node.ts";
 import { needing } from "../../support/needs.ts";
 import { releasedNode, SAMPLES } from "./released_node.ts";

@@ -4,7 +4,7 @@ import { perform } from "@/src/core/control/perform.ts";
 import { newsInState } from "@/src/features/history/core/news.ts";
 import { sentenceOf } from "@/src/features/history/core/sentence.ts";
 import { currentVersion } from "@/src/features/stacks/versions/core/history.ts";
-import { versionsOf } from "@/src/features/stacks/overview/version_summaries.core.ts";
+import { versionsOf } from "@/src/features/stacks/overview/stack_details.core.ts";
 import { resultText } from "@/src/features/updates/job/model/update_texts.ts";
 import { shopFile, withShop } from "../updates/update_world.ts";
 

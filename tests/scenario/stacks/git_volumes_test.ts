@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { FleetError } from "@/src/base/errors.ts";
 import { answerConnection, readAnswer } from "@/src/base/http/answer.ts";
-import { hasVolume } from "@/src/core/access/added_volumes.ts";
+import { hasVolume } from "@/src/core/access/uses.ts";
 import { throughGate } from "@/src/core/control/gate_checks.ts";
 import { placeOfSlot } from "@/src/core/data/location/places.ts";
 import { hasOldSpec, isDirty } from "@/src/core/orchestrator/dirty.ts";

@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 import { realClock } from "@/src/adapters/host/real_clock.ts";
 import { resultLines } from "@/src/base/http/result_lines.ts";
 import { readProject } from "@/src/core/stack/load/pasted_project.ts";
-import { isEdited } from "@/src/features/stacks/project_files/adapters/edited_file.ts";
+import { isEdited } from "@/src/features/stacks/project_files/adapters/read_content.ts";
 import { ProjectFolders } from "@/src/features/backups/restore/adapters/write_project.ts";
 import { returnProject } from "@/src/features/backups/restore/write_project.calls.ts";
 import { isTrusted, restoredFolder } from "@/src/features/backups/restore/core/project_trust.ts";

@@ -6,7 +6,7 @@ import { silentLogger } from "@/src/base/log.ts";
 import { newTask } from "@/src/core/orchestrator/new_task.ts";
 import { listProblems } from "@/src/core/problems/list.ts";
 import { FileCheck } from "@/src/features/stacks/project_files/leader/stale_files.ts";
-import { isEdited } from "@/src/features/stacks/project_files/adapters/edited_file.ts";
+import { isEdited } from "@/src/features/stacks/project_files/adapters/read_content.ts";
 import { decodeArgs } from "@/src/model/calls/node_call.ts";
 import { ManualClock } from "../../support/manual_clock.ts";
 import { World } from "./world.ts";

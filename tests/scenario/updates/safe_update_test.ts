@@ -8,7 +8,7 @@ import { removeFileObject } from "@/src/core/control/file_objects.ts";
 import { perform } from "@/src/core/control/perform.ts";
 import { advance } from "@/src/features/stacks/deploy/core/deployment_step.ts";
 import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
-import { versionsOf } from "@/src/features/stacks/overview/version_summaries.core.ts";
+import { versionsOf } from "@/src/features/stacks/overview/stack_details.core.ts";
 import { authorText } from "@/src/features/stacks/overview/author_text.model.ts";
 import type { View } from "@/src/model/view.ts";
 import { sentenceOf } from "@/src/features/history/core/sentence.ts";

@@ -5,7 +5,7 @@ import type { Picture } from "../picture.ts";
 import { inSpan } from "../../../model/ports/port_ranges.ts";
 import type { PublishedPort } from "../../../model/calls/session.ts";
 import { overlap, serverKey } from "../port_spans.ts";
-import { areApart } from "../../../model/ports/port_uses.ts";
+import { areApart } from "../../../model/ports/port_clashes.ts";
 
 /**
  * Which kernel load balancer is used: nftables alone, or IPVS, which balances the packets that

@@ -1,7 +1,6 @@
 import { ownerOf, ownersWithWayOut } from "../confined.ts";
 import type { EndpointNames, NameTable, ServiceNames } from "./names.ts";
-import type { Picture } from "../picture.ts";
-import { withOneHolder } from "../one_holder.ts";
+import { type Picture, withOneHolder } from "../picture.ts";
 
 /** Builds the table of DNS names for all networks on which this node has an address. */
 export function nameTable(told: Picture): NameTable {

@@ -6,14 +6,14 @@ import { messageOf } from "../../../base/errors.ts";
 import { parseConstraints } from "../../../model/services/constraint.ts";
 import { validateServiceSpec } from "../../../model/services/validate_service.ts";
 import { convertService } from "../convert/convert_service.ts";
-import { checkSharingEntries } from "./check_sharing.ts";
-import { predecessorsOf } from "../convert/sharing.ts";
+import { discardsPorts, predecessorsOf, sharingIn } from "../convert/sharing.ts";
 import { nearest } from "../../../base/nearest.ts";
 import type { ServiceEntry, StackFile } from "../stack_file.ts";
 import { stackService } from "../../../model/stacks/compose_labels.ts";
 import { SETTING_PREFIX } from "../../../model/containers/container_settings.ts";
 import { FieldError } from "../../../model/field_error.ts";
 import type { Fail, Note } from "./check_networks.ts";
+import { ownValue } from "../../../base/own_value.ts";
 
 /**
  * Checks that every network, volume, secret and config that a service names is declared, that
@@ -162,4 +162,44 @@ function findCycle(services: Readonly<Record<string, ServiceEntry>>): string[] |
     if (found) return found;
   }
   return undefined;
+}
+
+const isGlobal = ({ deploy }: ServiceEntry): boolean => deploy?.mode?.startsWith("global") ?? false;
+
+/** Checks `network_mode`, `pid`, `ipc` and `volumes_from` against the rest of the file. */
+function checkSharingEntries(
+  { services }: StackFile,
+  fail: Fail,
+  note: Note,
+): void {
+  for (const [service, entry] of Object.entries(services)) {
+    const pathTo = (key: string): string[] => ["services", service, key];
+    if (entry.network_mode && Object.keys(entry.networks ?? {}).length > 0) {
+      fail(pathTo("network_mode"), "a service has either network_mode or networks: remove one");
+    }
+    if (discardsPorts(entry) && entry.ports?.length) {
+      note(pathTo("ports"), `no effect with network_mode: ${entry.network_mode}, as with Docker`);
+    }
+    for (const { key, kind, name } of sharingIn(entry, services)) {
+      if (kind !== "service") continue;
+      const owner = ownValue(services, name);
+      if (!owner) {
+        const near = nearest(name, Object.keys(services));
+        const hint = near ? `did you mean ${near}?` : "add it, or select its profile";
+        return fail(pathTo(key), `there is no service "${name}" here: ${hint}`);
+      }
+      if (isGlobal(entry) && !isGlobal(owner)) {
+        fail(
+          pathTo(key),
+          `${name} does not run on every node: make both services global, or neither`,
+        );
+      }
+      if (key === "ipc" && (owner.ipc === "private" || owner.ipc === "none")) {
+        fail(pathTo(key), `${name} has ipc: ${owner.ipc}: change that to shareable`);
+      }
+      if (key === "network_mode" && entry["x-domains"]?.length) {
+        fail(pathTo("x-domains"), `the network belongs to ${name}: set x-domains there`);
+      }
+    }
+  }
 }

@@ -13,11 +13,8 @@ import type { Mount } from "../../../model/containers/container_spec.ts";
 import { copyIds } from "../../../model/project_files/originals.ts";
 import type { ServiceSpec } from "../../../model/services/service_spec.ts";
 import { cleanPath } from "../../../model/data/task_data.ts";
-import { keptByReplicas } from "../../../model/data/replica_volumes.ts";
+import { keptByReplicas, type Replica } from "../../../model/data/replica_volumes.ts";
 import { STACK_LABEL } from "../naming.ts";
-import { groupedByPath, keyedVolumes, type VolumesByPath } from "./volume_keys.ts";
-
-export type { VolumesByPath };
 
 export const mountsOf = (spec: ServiceSpec): readonly Mount[] =>
   spec.TaskTemplate?.ContainerSpec?.Mounts ?? [];
@@ -104,3 +101,49 @@ export function volumeName({ Name }: ServiceSpec, path: string): string {
   const escaped = path.replace(/[^\w/]/g, (sign) => `-${sign.charCodeAt(0).toString(16)}-`);
   return `${Name}${escaped.replaceAll("/", ".")}`;
 }
+
+/**
+ * Names of volumes by their paths in the container. The key `2:/data` is for the volume of another
+ * replica than the first.
+ */
+export type VolumesByPath = Readonly<Record<string, string>>;
+
+export const volumeKey = (replica: Replica, path: string): string =>
+  String(replica) === "1" ? path : `${replica}:${path}`;
+
+export function keyParts(key: string): { readonly replica: string; readonly path: string } {
+  const [, replica = "1", path = key] = /^([^/:]+):(.*)$/s.exec(key) ?? [];
+  return { replica, path };
+}
+
+/** The volumes at one path of a service's containers. */
+interface VolumesAtPath {
+  readonly first: string | undefined;
+  /** By replica. Undefined if there are none. */
+  readonly others: Readonly<Record<string, string>> | undefined;
+}
+
+export function groupedByPath(volumes: VolumesByPath): Map<string, VolumesAtPath> {
+  const listed = Object.entries(volumes).map(([key, name]) => ({ ...keyParts(key), name }));
+  const grouped = new Map<string, VolumesAtPath>();
+  for (const [path, atPath] of Map.groupBy(listed, ({ path }) => path)) {
+    const others = atPath.filter(({ replica }) => replica !== "1")
+      .map(({ replica, name }) => [replica, name]).sort();
+    const first = volumes[path];
+    grouped.set(path, {
+      first,
+      others: others.length > 0 ? Object.fromEntries(others) : undefined,
+    });
+  }
+  return grouped;
+}
+
+/** The reverse of {@link groupedByPath}, for one path. */
+export const keyedVolumes = (
+  path: string,
+  first: string,
+  others: VolumesAtPath["others"] = {},
+): [key: string, name: string][] =>
+  Object.entries({ 1: first, ...others }).map((
+    [replica, name],
+  ) => [volumeKey(replica, path), name]);

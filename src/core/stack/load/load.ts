@@ -11,7 +11,7 @@ import { checkReferences, checkSpecs } from "../check/check_stack.ts";
 import { withLinkOrder } from "../convert/convert_networks.ts";
 import { normalName } from "../naming.ts";
 import { rulesEntry } from "../rules.ts";
-import type { ServiceEntry, StackFile } from "../stack_file.ts";
+import type { ServiceEntry, StackFile, VolumeEntry } from "../stack_file.ts";
 import type { Remarks } from "../yaml/cursor.ts";
 import { withOddSpace } from "../yaml/odd_spaces.ts";
 import type { Source } from "../yaml/yaml_source.ts";
@@ -26,7 +26,6 @@ import {
 } from "./load_context.ts";
 import { withoutUnusedFiles } from "./merge_compose.ts";
 import { neededServices } from "./unread_files.ts";
-import { type InactiveMounts, inactiveMounts } from "./inactive_mounts.ts";
 import { withoutVariableValues } from "./variable_values.ts";
 
 export type { ComposeText, LoadOptions };
@@ -164,4 +163,36 @@ function activeServices(
   const isActive = ({ profiles: own = [] }: ServiceEntry) =>
     own.length === 0 || profiles.includes("*") || own.some((name) => profiles.includes(name));
   return filterValues(services, isActive);
+}
+
+interface InactiveMounts {
+  /** The sources of bind mounts, and the files of secrets and configs. */
+  readonly paths: readonly string[];
+  /** The project's own local volumes, by their keys. */
+  readonly volumes: Readonly<Record<string, VolumeEntry>>;
+}
+
+/**
+ * Finds what the services of inactive profiles mount, because that is their app's data too.
+ * @param file has the services of all profiles
+ */
+function inactiveMounts(file: StackFile, inactive: readonly string[]): InactiveMounts {
+  const services = inactive.map((key) => file.services[key]!);
+  const sourcesOf = (type: string): string[] =>
+    services.flatMap(({ volumes = [] }) => volumes)
+      .flatMap((use) => use.type === type ? use.source ?? [] : []);
+  const volumes = sourcesOf("volume").map((key) => [key, file.volumes[key] ?? {}] as const)
+    .filter(([, volume]) => !volume.external && !volume.driver_opts);
+  const files = services.flatMap((service) => filesOf(file, service));
+  return {
+    paths: [...new Set([...sourcesOf("bind"), ...files])],
+    volumes: Object.fromEntries(volumes),
+  };
+}
+
+function filesOf(file: StackFile, { secrets = [], configs = [] }: ServiceEntry): string[] {
+  return [
+    ...secrets.flatMap(({ source = "" }) => file.secrets[source]?.file ?? []),
+    ...configs.flatMap(({ source = "" }) => file.configs[source]?.file ?? []),
+  ];
 }

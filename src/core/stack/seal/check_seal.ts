@@ -28,9 +28,8 @@ import { mountsOf } from "../convert/unnamed_volumes.ts";
 import { STACK_LABEL } from "../naming.ts";
 import { whyNotSealable } from "./host_needs.ts";
 import { isLocalEntry } from "./own_address.ts";
-import { attractsVisitors, OPT_OUTS } from "./own_labels.ts";
+import { attractsVisitors, OPT_OUTS, sendsLogs } from "./seal.ts";
 import { isMeetingPlace, isOwnData, isShare, SHARE_SUFFIX, writtenMounts } from "./own_mounts.ts";
-import { sendsLogs } from "./seal.ts";
 
 /**
  * Checks the new spec of the service `id`, if that service is a clone's or becomes one.

@@ -27,9 +27,22 @@ import { type Clone, CLONE_LABEL, ownDataName } from "../../../model/stacks/clon
 import { stackService } from "../../../model/stacks/compose_labels.ts";
 import type { View } from "../../../model/view.ts";
 import { type Entrance, entrancesOf, NO_ENTRANCE } from "./own_address.ts";
-import { attractsVisitors, keptLabels, OPT_OUTS } from "./own_labels.ts";
 import { isOwnData, ownMount, writtenMounts } from "./own_mounts.ts";
 import { ownAttachments, ownNetworks } from "./own_networks.ts";
+import { isOwnLabel } from "../../../model/labels/own_labels.ts";
+
+/** fleet's labels that bring visitors, start runs, name the container, or follow a repository. */
+const ATTRACTING =
+  /^(io\.)?fleet\.(domain|schedule|source|open|ports|container-name|repo|avoid|volumes\.shared)(\.|$)/;
+
+/** These programs act on every container that does not say no. */
+export const OPT_OUTS: Labels = {
+  "traefik.enable": "false",
+  "com.centurylinklabs.watchtower.enable": "false",
+};
+
+/** nginx-proxy and its companion for certificates read these variables in place of labels. */
+const PROXY_VARIABLES = /^(VIRTUAL_HOST(_MULTIPORTS)?|LETSENCRYPT_HOST)(=|$)/;
 
 type Labels = Readonly<Record<string, string>>;
 
@@ -156,4 +169,18 @@ function withEntries(labels: Labels, name: string, keeps: (key: string) => boole
   const others = filterValues(labels, (_, key) => key !== name);
   if (entries.length === 0) return others;
   return { ...others, [name]: JSON.stringify(Object.fromEntries(entries)) };
+}
+
+export const attractsVisitors = (variable: string): boolean => PROXY_VARIABLES.test(variable);
+
+/**
+ * The labels of a clone's services. Only programs outside a container read its labels: proxies,
+ * Watchtower, schedulers, backup tools. So a clone keeps only those that make fleet run it.
+ */
+function keptLabels(labels: Labels = {}): Record<string, string> {
+  return filterValues(
+    labels,
+    (_, name) =>
+      name.startsWith("com.docker.stack.") || (isOwnLabel(name) && !ATTRACTING.test(name)),
+  );
 }

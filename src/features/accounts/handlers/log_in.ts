@@ -5,7 +5,7 @@ import type { Passwords } from "./passwords.ts";
 import { type Link, SESSION_LIFE_MS, type UiRole, type UiSession } from "@/src/api/ui/sessions.ts";
 import type { LoginParts, Logins, OpenLogins, Origin } from "@/src/api/ui/logins.ts";
 import { noteWrongPassword } from "@/src/api/access/refusals.ts";
-import { asActor } from "@/src/api/actor.ts";
+import { asActor } from "@/src/api/backend_wrappers.ts";
 import { checkCode } from "./codes.ts";
 import { type SignOnProvider, SignOns } from "./sign_on_page.ts";
 

@@ -21,7 +21,7 @@ import {
 } from "../repository/adapters/snapshot_list.ts";
 import { RepositoryReader } from "../repository/adapters/repository_reader.ts";
 import { IMAGE, NEEDS, RECORD, STATE } from "../repository/adapters/tag_names.ts";
-import type { StateSnapshot } from "../repository/model/saved_states.ts";
+import type { StateSnapshot } from "../repository/model/cluster_traces.ts";
 import { tracesIn } from "../repository/adapters/snapshot_origins.ts";
 
 /** The only file of a state's snapshot, in the format of `fleet backup`. */

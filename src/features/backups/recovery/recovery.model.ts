@@ -1,7 +1,7 @@
 /** The types for a recovery. */
 import type { BackupFacts } from "@/src/model/cluster/backup.ts";
 import type { PlannedRestore } from "../records/model/snapshot.ts";
-import type { StateSnapshot } from "../repository/model/saved_states.ts";
+import type { StateSnapshot } from "../repository/model/cluster_traces.ts";
 import type { StackBackup } from "../records/model/stack_backup.ts";
 import type { StackDataPlan } from "@/src/features/volumes/jobs/stack_data.model.ts";
 

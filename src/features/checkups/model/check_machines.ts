@@ -1,20 +1,25 @@
 /**
- * One round of probes: asks each node for its report, and tests the paths between the nodes. A
- * manager runs it, or the command line where no manager can.
+ * One round of probes: asks each node for its report, compares the clocks, and tests the paths
+ * between the nodes. A manager runs it, or the command line where no manager can.
  */
 import { withCause } from "@/src/base/errors.ts";
 import { runPool } from "@/src/base/worker_pool.ts";
 import { MACHINE_CALLS } from "@/src/model/calls/kernel_calls.ts";
 import type { Health } from "@/src/model/nodes/node_health.ts";
 import { type Check, fine } from "@/src/model/problem.ts";
-import { aheadMsOf, checkClocks } from "./clocks.ts";
 import { isFilling } from "./disk_checks.ts";
-import { notice, trouble } from "./kinds.ts";
+import { notice, trouble, warning } from "./kinds.ts";
 import { about, type Ask, type Machine } from "./machine.ts";
 import { examine } from "./node_checks.ts";
 import { checkPaths } from "./path_probes.ts";
+import { humanDuration } from "@/src/base/duration.ts";
 
 const NODES_AT_ONCE = 32;
+/**
+ * Certificates and tokens tolerate a difference of minutes, but a few seconds are enough to put log
+ * lines from different nodes out of order.
+ */
+const SKEW_MS = { notice: 2_000, warning: 10_000, error: 60_000 } as const;
 
 export interface Prober {
   readonly ask: Ask;
@@ -80,4 +85,37 @@ function checkVersions(nodes: readonly { machine: Machine; health: Health }[]): 
     `${version} on ${same.map(({ machine }) => machine.name).join(", ")}`
   ).join("; ");
   return [notice("versions-differ", "cluster", `several versions: ${text}`, "fleet upgrade --all")];
+}
+
+interface ClockReading {
+  readonly machine: Machine;
+  /** How far the node's clock is ahead of the asking machine's, at least. */
+  readonly aheadMs: number;
+}
+
+/** A node reads its clock at some time between request and answer, so a slow answer is no skew. */
+const aheadMsOf = (nodeMs: number, askedMs: number, answeredMs: number): number =>
+  nodeMs - Math.min(Math.max(nodeMs, askedMs), answeredMs);
+
+/** The middle clock counts as right, so a leader with a wrong clock is blamed, and not all others. */
+function checkClocks(readings: readonly ClockReading[]): Check[] {
+  if (readings.length < 2) return [];
+  const sorted = readings.toSorted((a, b) => a.aheadMs - b.aheadMs);
+  const lower = sorted[Math.floor((sorted.length - 1) / 2)]!;
+  const upper = sorted[Math.floor(sorted.length / 2)]!;
+  const right = Math.abs(upper.aheadMs) < Math.abs(lower.aheadMs) ? upper : lower;
+  return readings.map(({ machine, aheadMs }) =>
+    about(checkClock(machine.name, aheadMs - right.aheadMs, "the cluster's"), machine)
+  );
+}
+
+/** @param other names the clock that counts as right, such as `this machine's` */
+export function checkClock(name: string, aheadMs: number, other: string): Check {
+  const skewMs = Math.abs(aheadMs);
+  if (skewMs < SKEW_MS.notice) return fine(name, `its clock agrees with ${other}`);
+  const direction = aheadMs > 0 ? "ahead of" : "behind";
+  const sentence = `its clock is ${humanDuration(skewMs)} ${direction} ${other}`;
+  const wayOut = "synchronise the clocks of all machines with NTP: timedatectl set-ntp true";
+  if (skewMs < SKEW_MS.warning) return notice("clock-wrong", name, sentence, wayOut);
+  return (skewMs < SKEW_MS.error ? warning : trouble)("clock-wrong", name, sentence, wayOut);
 }

@@ -1,7 +1,12 @@
 /** Judges the free space of a node's disks, and says what fills them. */
 import { gigabytes } from "@/src/base/quantities.ts";
-import { FULL_DISK, LOW_DISK } from "@/src/model/nodes/disk_limits.ts";
-import type { DiskUse, UsedDisk, UseKind } from "@/src/model/nodes/disk_use.ts";
+import {
+  type DiskUse,
+  FULL_DISK,
+  LOW_DISK,
+  type UsedDisk,
+  type UseKind,
+} from "@/src/model/nodes/disk_use.ts";
 import type { Disk, DiskReport } from "@/src/model/nodes/node_health.ts";
 import { type Check, fine } from "@/src/model/problem.ts";
 import { trouble, warning } from "./kinds.ts";

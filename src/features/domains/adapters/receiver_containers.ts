@@ -10,7 +10,7 @@ import { nameOf } from "@/src/adapters/docker/strays.ts";
 import { namesIn, removeTree } from "@/src/adapters/docker/task_files.ts";
 import { exists } from "@/src/adapters/host/maybe_file.ts";
 import { PROXY_FOLDER } from "@/src/model/domains/proxy_folder.ts";
-import { proxySpec } from "../core/proxy_service.ts";
+import { proxySpec } from "../core/domains.ts";
 import { receiverConfig, SHOW_TASKS, taskCommands, TASKS_FILE } from "../core/receiver_config.ts";
 import type { ReceiverState } from "../core/state.ts";
 import { reasonIn } from "./haproxy.ts";

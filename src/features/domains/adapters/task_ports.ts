@@ -1,7 +1,7 @@
 import { type EngineApi, engineGet } from "@/src/adapters/docker/engine.ts";
 import { LISTEN, parseSockets } from "@/src/adapters/host/connections.ts";
 import { FleetError } from "@/src/base/errors.ts";
-import { MAX_TASK_PORTS, type TaskPorts } from "../model/task_ports.ts";
+import { MAX_TASK_PORTS, type TaskPorts } from "../model/proxy_calls.ts";
 
 /** The engine's name server listens here in every container. */
 const ENGINE_DNS = "127.0.0.11";

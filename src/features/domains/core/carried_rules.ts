@@ -19,7 +19,7 @@ import { isGuardOf, reportOf } from "@/src/model/ports/guarding_nodes.ts";
 import { nodesThatBlock } from "@/src/model/relations.ts";
 import { isOnNode } from "@/src/model/tasks/task_transitions.ts";
 import type { Applied, View } from "@/src/model/view.ts";
-import { isOnInternet } from "../model/public_nodes.ts";
+import { isOnInternet } from "../model/local_names.ts";
 import { prefixesOf } from "./local_networks.ts";
 
 /** Of the ranges of one domain. Beyond that, the smallest are left out. */

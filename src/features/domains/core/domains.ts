@@ -5,22 +5,31 @@ import {
   isOnHost,
   needsProxy,
 } from "@/src/model/domains/service_domains.ts";
-import { OPENS_WEB, proxyOf, publishesWeb } from "@/src/model/domains/web_ports.ts";
+import { OPENS_WEB, proxyOf, publishesWeb, WEB_PORTS } from "@/src/model/domains/web_ports.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { clusterOf } from "@/src/model/view.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";
 import { ensureIngress } from "@/src/core/control/networks.ts";
 import { checkPublishedPorts } from "@/src/core/control/published_ports.ts";
 import { waysAround } from "./allowed_clients.ts";
-import { proxySpec } from "./proxy_service.ts";
 import { ownLabel } from "@/src/model/labels/own_labels.ts";
 import type { Settled } from "@/src/core/control/feature.ts";
-import { PROXY_NAME } from "@/src/model/domains/proxy_folder.ts";
+import {
+  PROXY_CONFIG,
+  PROXY_FOLDER,
+  PROXY_NAME,
+  PROXY_SOCKETS,
+} from "@/src/model/domains/proxy_folder.ts";
 import { claimOf } from "@/src/model/domains/protected_domains.ts";
 import { recordProtection } from "@/src/core/control/protections.ts";
 import { keptWarnings } from "../model/kept_protection.ts";
 import { domainName } from "@/src/model/domains/domain.ts";
 import { openPortWarnings } from "@/src/model/domains/open_ports.ts";
+import { NS_PER_MS } from "@/src/base/duration.ts";
+
+/** Long-term release of May 2025, maintained until 2030. */
+const IMAGE = "haproxy:3.2-alpine";
+const STOP_MS = 10_000;
 
 type Context = Pick<ControlContext, "tx" | "newId">;
 
@@ -124,4 +133,39 @@ export function ensureProxy({ tx, newId }: Context, wanted: ServiceSpec, wantedI
   });
   tx.update("cluster", { ...cluster, Web: { ...cluster.Web, ServiceID: id } });
   checkPublishedPorts(tx, wanted, wantedId);
+}
+
+/**
+ * Returns the spec of the cluster's reverse proxy, which serves the domains of all services. The
+ * proxy runs one task on every node. Users may change its image and its placement.
+ */
+export function proxySpec(hostNetwork: string): ServiceSpec {
+  return {
+    Name: PROXY_NAME,
+    Labels: {},
+    TaskTemplate: {
+      ContainerSpec: {
+        Image: IMAGE,
+        Command: ["haproxy", "-W", "-db", "-S", `${PROXY_FOLDER}/${PROXY_SOCKETS.master},mode,600`],
+        Args: ["-f", PROXY_CONFIG],
+        // Only root may listen on ports 80 and 443 of the host. HAProxy's worker processes, which
+        // talk to clients, drop root privileges.
+        User: "0:0",
+        // On this signal, HAProxy finishes open requests and accepts no new ones.
+        StopSignal: "SIGUSR1",
+        StopGracePeriod: STOP_MS * NS_PER_MS,
+      },
+      Networks: [{ Target: hostNetwork }],
+    },
+    Mode: { Global: {} },
+    EndpointSpec: {
+      Mode: "vip",
+      Ports: WEB_PORTS.map((port) => ({
+        Protocol: "tcp",
+        TargetPort: port,
+        PublishedPort: port,
+        PublishMode: "host",
+      })),
+    },
+  };
 }

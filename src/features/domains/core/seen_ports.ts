@@ -8,7 +8,7 @@ import {
 } from "@/src/model/domains/domain.ts";
 import type { Service } from "@/src/model/services/service.ts";
 import { domainsIfValid, domainsIn } from "@/src/model/domains/service_domains.ts";
-import type { TaskPorts } from "../model/task_ports.ts";
+import type { TaskPorts } from "../model/proxy_calls.ts";
 
 /** A task has this long to open its ports. */
 const START_MS = 10_000;

@@ -13,7 +13,7 @@ import { timeMs } from "@/src/model/meta.ts";
 import type { View } from "@/src/model/view.ts";
 import { listDomains, type ListedDomain } from "../model/listed_domain.ts";
 import type { Served, ShutPort, Sighting } from "../model/served.ts";
-import type { TaskPorts } from "../model/task_ports.ts";
+import type { TaskPorts } from "../model/proxy_calls.ts";
 import { closedPlace } from "@/src/model/ports/public_ports.ts";
 
 const MAX_ASKED_TASKS = 3;

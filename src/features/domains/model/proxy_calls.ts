@@ -1,6 +1,18 @@
-import { type Infer, list, map, num, obj, opt, str } from "@/src/model/json.ts";
+/** The calls to a node about its proxy, and about the ports of a task behind it. */
+import { type Infer, int, list, map, num, obj, opt, str } from "@/src/model/json.ts";
 import { callTable, noArgs } from "@/src/model/calls/node_call.ts";
-import { TaskPorts } from "./task_ports.ts";
+
+/** The most entries in each list of {@link TaskPorts}. */
+export const MAX_TASK_PORTS = 1_000;
+
+/** A node's answer about the TCP ports of a task. */
+export const TaskPorts = obj({
+  /** The ports that the image exposes. */
+  Exposed: list(int),
+  /** `Address` is empty for a socket that listens on all addresses. */
+  Listening: list(obj({ Address: str, Port: int })),
+});
+export type TaskPorts = Infer<typeof TaskPorts>;
 
 /** A hash of the rules on who may open a service's domains; see `../core/access_marks.ts`. */
 const AccessMark = obj({ Service: str, Mark: num });

@@ -1,5 +1,6 @@
 import { bool, type Infer, list, obj, opt, str } from "@/src/model/json.ts";
 import { metaFields } from "@/src/model/meta.ts";
+import { callTable } from "@/src/model/calls/node_call.ts";
 
 export const MAX_ADDRESSES = 8;
 /** At most this many nodes watch an address, whatever the size of the cluster. */
@@ -51,3 +52,10 @@ export interface ListedFloating {
   /** Why the address does not work, and what helps. */
   readonly Problem?: string;
 }
+
+const sight = { jsonBytes: 1_024, args: obj({ address: str }), answer: Sight };
+
+export const FLOATING_CALLS = callTable({
+  "floating": { ...sight, timeoutMs: 2_000 },
+  "floating-check": { ...sight, timeoutMs: 10_000 },
+});

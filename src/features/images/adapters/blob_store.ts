@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { FleetError, messageOf } from "@/src/base/errors.ts";
-import { readPieces } from "./read_pieces.ts";
+import { readPieces } from "./pieces.ts";
 import { Upload } from "./upload.ts";
 import { isDigest } from "@/src/model/images/cluster_image.ts";
 

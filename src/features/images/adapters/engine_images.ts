@@ -4,7 +4,7 @@ import { type EngineFolders, imageFolder } from "@/src/adapters/docker/image_fol
 import { type LocalImage, type PackedImage, unreadableImage } from "../model/local_image.ts";
 import { type EngineApi, engineGet } from "@/src/adapters/docker/engine.ts";
 import { CLASSIC_DRIVER, type ClassicStore } from "./classic_store.ts";
-import { readPieces } from "./read_pieces.ts";
+import { readPieces } from "./pieces.ts";
 import { isDigest } from "@/src/model/images/cluster_image.ts";
 
 interface EngineInfo extends EngineFolders {

@@ -1,6 +1,6 @@
 import { Buffer } from "node:buffer";
 import { deflateRawSync, gzipSync } from "node:zlib";
-import { largePieces } from "./large_pieces.ts";
+import { largePieces } from "./pieces.ts";
 
 /** Each block is compressed separately, as one member of the gzip file (RFC 1952, section 2.2). */
 const BLOCK_BYTES = 1024 * 1024;

@@ -1,8 +1,7 @@
 import { createHash, type Hash } from "node:crypto";
 import { writeAll } from "@/src/base/duplex.ts";
 import { FleetError } from "@/src/base/errors.ts";
-import { largePieces } from "./large_pieces.ts";
-import { READ_BYTES } from "./read_pieces.ts";
+import { largePieces, READ_BYTES } from "./pieces.ts";
 
 /**
  * Size in bytes of each write to an upload's file. Engines send chunks of only 32 KiB. The chunks

@@ -11,7 +11,7 @@ import {
 import { coversStack, type Person } from "@/src/model/access/person.ts";
 import { isEngineTag } from "../model/engine_copy.ts";
 import { otherStacks } from "@/src/core/access/other_stacks.ts";
-import { builtFor } from "../model/built_for.ts";
+import { builtFor } from "../model/stand_in.ts";
 
 /** Many host names lead to the loopback address, so the port identifies the cluster's registry. */
 const REGISTRY = new RegExp(`^[^/]+:0*${IMAGE_REGISTRY.split(":")[1]}/`);

@@ -32,7 +32,7 @@ import { EarlyCopies } from "./early_copies.ts";
 import { rescuedImage } from "../model/rescued_image.ts";
 import { IMAGE_REGISTRY, isDigest, storedAs } from "@/src/model/images/cluster_image.ts";
 import type { Leader } from "@/src/roles/manager/cluster_work.ts";
-import { maybeStoreFromEngine } from "../store_from_engine.calls.ts";
+import { maybeStoreFromEngine } from "../rescue_image.calls.ts";
 
 /**
  * A file is sent in messages of this size. Each message fits into one frame, so the receiver does

@@ -1,11 +1,10 @@
 import { type NodeCalls, serveCalls } from "@/src/roles/exchange/node_calls.ts";
 import { BlobStore } from "../adapters/blob_store.ts";
-import { ClassicStore } from "../adapters/classic_store.ts";
+import { ClassicStore, packInProcess } from "../adapters/classic_store.ts";
 import { openEngineImage } from "../adapters/engine_images.ts";
 import { findInEngine, LOOPBACK, originOf } from "../adapters/image_origin.ts";
 import { MovedTags } from "../adapters/moved_tags.ts";
 import type { TagRequest } from "@/src/adapters/docker/images.ts";
-import { packInProcess } from "../adapters/pack_process.ts";
 import { type LoopbackRegistry, serveLoopback } from "../adapters/loopback.ts";
 import { disk } from "@/src/adapters/health/machine.ts";
 import { rescueName, rescueTag } from "../model/rescued_image.ts";

@@ -4,7 +4,7 @@ import type { ConnectionOptions } from "node:tls";
 import { installedTrust } from "@/src/adapters/outgoing/self_signed.ts";
 import { abortable } from "@/src/base/abortable.ts";
 import { messageOf } from "@/src/base/errors.ts";
-import { recipientsOf } from "../core/check_spec.ts";
+import { recipientsOf } from "../core/methods.ts";
 import type { Message, Refusal } from "../core/message.ts";
 import type { ChannelSpec } from "../channel.model.ts";
 

@@ -1,4 +1,4 @@
-/** Reduces the list of problems to their causes. */
+/** Reduces the list of problems to their causes, and tells which of them last. */
 import { printableSentence } from "@/src/base/printable.ts";
 import { isNodeLoss, NODE_LOSSES as LOST } from "@/src/core/problems/absent_nodes.ts";
 import { causeText, eventOf, hasOutage, namesText, plainCause } from "@/src/model/app_words.ts";
@@ -22,6 +22,12 @@ const RUNS = ["run-failed", "run-missed", "run-skipped"];
 const DEPLOYMENTS = ["deployment-failed", "repo-stack"];
 /** One cause can pass through the kinds of a family, and lasts while it is only a notice. */
 const FAMILIES = [LOST, FAILING, WAITING, RUNS, DEPLOYMENTS, ["domain-port"]];
+/** A cause is reported once it is this old, so a single restart of a task or agent is no news. */
+const HOLD_MS = 30_000;
+/** A cause is over after this time without a sighting. */
+const QUIET_MS = 30_000;
+/** A task in a crash loop looks healthy between its crashes. */
+const CRASH_QUIET_MS = 300_000;
 
 export interface Described extends Cause, Pick<News, "Text" | "WayOut" | "Headline" | "Next"> {
   /** Whether it keeps an app from its visitors. */
@@ -45,7 +51,7 @@ function keyOf(problem: Problem): string {
   return eventOf(problem) ?? `${familyOf(Kind)?.[0] ?? Kind} ${subject}`;
 }
 
-export const isCrash = ({ Kind }: Cause): boolean => Kind === "tasks-fail";
+const isCrash = ({ Kind }: Cause): boolean => Kind === "tasks-fail";
 
 /** Whether the subject is a clone, or one of its services, volumes, folders or domains. */
 function isOfAnyClone(view: View, { Subject }: Problem): boolean {
@@ -143,4 +149,35 @@ export function described(
 function affectedText(effects: readonly Problem[]): string | undefined {
   const subjects = [...new Set(effects.map(({ Subject }) => Subject))];
   return subjects.length > 0 ? `Affected: ${namesText(subjects)}` : undefined;
+}
+
+export interface Judgement {
+  readonly lasting: readonly Described[];
+  isOver(cause: Cause): boolean;
+}
+
+/** When this leader has seen each cause. A cause is forgotten when it is over. */
+export class Sightings {
+  readonly #seen = new Map<string, { cause: Cause; firstMs: number; lastMs: number }>();
+
+  /** `open` are the causes that an earlier leader has reported. Times are monotonic. */
+  constructor(open: readonly Cause[], nowMs: number) {
+    for (const cause of open) this.#seen.set(cause.Key, { cause, firstMs: nowMs, lastMs: nowMs });
+  }
+
+  judge({ causes, mayLast }: Findings, nowMs: number): Judgement {
+    const seen = this.#seen;
+    for (const cause of causes) {
+      seen.set(cause.Key, { cause, firstMs: seen.get(cause.Key)?.firstMs ?? nowMs, lastMs: nowMs });
+    }
+    for (const [key, one] of seen) {
+      const quietMs = isCrash(one.cause) ? CRASH_QUIET_MS : QUIET_MS;
+      if (mayLast(one.cause)) one.lastMs = nowMs;
+      else if (nowMs - one.lastMs >= quietMs) seen.delete(key);
+    }
+    return {
+      lasting: causes.filter(({ Key }) => nowMs - seen.get(Key)!.firstMs >= HOLD_MS),
+      isOver: ({ Key }) => !seen.has(Key),
+    };
+  }
 }

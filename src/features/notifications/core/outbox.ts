@@ -3,10 +3,9 @@ import { timeMs, timeText } from "@/src/model/meta.ts";
 import type { AppVerdict } from "@/src/model/app_verdict.ts";
 import { allClearOf } from "./alert.ts";
 import type { Cause, Channel, News } from "../channel.model.ts";
-import type { Described } from "./causes.ts";
+import type { Described, Judgement } from "./causes.ts";
 import { isAlarm, type Refusal } from "./message.ts";
 import { subjectOf } from "./problems.ts";
-import type { Judgement } from "./sightings.ts";
 
 /** Further causes wait until there is room. */
 const MAX_OPEN = 500;

@@ -8,7 +8,7 @@ import { callNode } from "@/src/model/calls/call_node.ts";
 import type { Network } from "@/src/model/networks/network.ts";
 import type { Leader } from "@/src/roles/manager/cluster_work.ts";
 import { noteProblem, noteRemoval } from "./core/share_progress.ts";
-import { SHARING_CALLS } from "./sharing_calls.model.ts";
+import { SHARING_CALLS } from "./local_network.model.ts";
 
 const RETRY_MS = 2_000;
 

@@ -1,6 +1,10 @@
-/** A network of one engine as its node describes it, and the answer of `fleet network share`. */
+/**
+ * A network of one engine as its node describes it, the calls about it, and the answer of `fleet
+ * network share`.
+ */
 import { bool, type Infer, int, labels, list, obj, opt, str } from "@/src/model/json.ts";
 import { IPAMConfig } from "@/src/model/networks/network.ts";
+import { callTable } from "@/src/model/calls/node_call.ts";
 
 /** The most containers outside fleet that a network may have when it is shared. */
 export const MAX_CONTAINERS = 250;
@@ -55,3 +59,18 @@ export interface ShareProgress {
   /** What has yet to happen, such as `h1 to remove its local network`. Empty at the end. */
   readonly Awaited: readonly string[];
 }
+
+export const SHARING_CALLS = callTable({
+  /** The engine's own network of this name, as a list with one entry or none. */
+  "local-network": {
+    timeoutMs: 30_000,
+    args: obj({ name: str }),
+    answer: list(LocalNetwork),
+  },
+  /** Takes all containers off the network, and removes it. `known` are those outside fleet. */
+  "remove-local-network": {
+    timeoutMs: 120_000,
+    args: obj({ engineId: str, known: list(str) }),
+    answer: bool,
+  },
+});

@@ -10,11 +10,15 @@ import { bool, obj, opt } from "@/src/model/json.ts";
 import { type Node, nodeName } from "@/src/model/nodes/node.ts";
 import { rehearseSharing, standInsOf } from "./core/share.ts";
 import { shareProgress } from "./core/share_progress.ts";
-import type { FoundNetwork, ShareAnswer, ShareProgress } from "./local_network.model.ts";
+import {
+  type FoundNetwork,
+  type ShareAnswer,
+  type ShareProgress,
+  SHARING_CALLS,
+} from "./local_network.model.ts";
 import { next } from "@/src/api/routes/next.ts";
 import { stackOf } from "../records/core/stack_services.ts";
 import { endsJudging, isOnlyWatched } from "../versions/model/stack_lookups.ts";
-import { SHARING_CALLS } from "./sharing_calls.model.ts";
 
 const NODES_AT_ONCE = 16;
 const READ = SHARING_CALLS["local-network"];

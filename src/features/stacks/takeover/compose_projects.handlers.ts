@@ -13,8 +13,8 @@ import {
   type ComposeProject,
   type ComposeProjects,
   MAX_PROJECTS,
+  TAKEOVER_CALLS,
 } from "./model/compose_projects.ts";
-import { TAKEOVER_CALLS } from "./model/takeover_calls.ts";
 
 /** The time for the answers of all nodes together. */
 const ASK_TIMEOUT_MS = 5_000;

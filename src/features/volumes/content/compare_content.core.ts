@@ -1,6 +1,6 @@
 /**
  * Compares two states of the same data, to tell whether it was emptied, shrank or was replaced.
- * `lineage.ts` explains the origin.
+ * `backup_results.ts` explains the origin.
  */
 import type { DataLoss } from "@/src/model/data/data_loss.ts";
 import type { Content } from "./content.model.ts";

@@ -9,7 +9,7 @@ import { type BadFile, MAX_DAMAGED } from "../../records/model/repository_check.
 import { damagedAmong } from "./damaged_snapshots.ts";
 import type { OwnedBackup } from "./owned_backups.ts";
 import type { RepositoryReader } from "../../repository/adapters/repository_reader.ts";
-import { unlistable } from "./unlistable_snapshots.ts";
+import { MAX_IDS } from "./restic_find.ts";
 
 /** What the check has seen so far. */
 export interface Scan {
@@ -124,4 +124,26 @@ async function removedDuringCheck(reader: RepositoryReader, scan: Scan): Promise
 function noVerdict(failure?: unknown): unknown {
   if (failure && kindOf(failure) !== "corrupt") return failure;
   return new FleetError("unavailable", "the repository changed during the check: try again");
+}
+
+/**
+ * Narrows these full ids down to the snapshots that restic may be unable to list. It bisects,
+ * because restic 0.12 fails the whole list at one snapshot that is cut short.
+ */
+async function unlistable(
+  reader: RepositoryReader,
+  ids: readonly string[],
+): Promise<string[]> {
+  if (ids.length <= 1) return [...ids];
+  if (ids.length <= MAX_IDS) {
+    const listed = await reader.snapshots(ids).catch(() => undefined);
+    if (listed) return [...new Set(ids).difference(new Set(listed.map(({ id }) => id)))];
+  }
+  // This throws if the repository no longer opens, which ends the search.
+  await reader.command(["cat", "config"]);
+  const middle = Math.floor(ids.length / 2);
+  return [
+    ...await unlistable(reader, ids.slice(0, middle)),
+    ...await unlistable(reader, ids.slice(middle)),
+  ];
 }

@@ -13,7 +13,7 @@ import type { Inspection } from "../check_calls.model.ts";
 import type { BadFile, Damage } from "../../records/model/repository_check.ts";
 import type { CheckingNode } from "./inspect.ts";
 import { RepositoryReader } from "../../repository/adapters/repository_reader.ts";
-import { releaseReserve } from "../../repository/adapters/reserve.ts";
+import { releaseReserve } from "../../repository/adapters/full_repository.ts";
 
 /**
  * From this version on, restic saves the sound parts of a pack, and removes it from any storage.

@@ -1,4 +1,4 @@
-/** The API's answers about single files and folders in a stack's backup. */
+/** The API's answers about single files and folders in a stack's backup, and their words. */
 import { bool, type Infer, int, obj, oneOf, opt, str, uint } from "@/src/model/json.ts";
 import type { StackBackup } from "../../records/model/stack_backup.ts";
 
@@ -105,4 +105,28 @@ export function fitsPattern(spelled: string, pattern: string): boolean {
     position = found + piece.length;
   }
   return name.slice(position).endsWith(last);
+}
+
+export const filesText = (count: number): string => count === 1 ? "1 file" : `${count} files`;
+
+/** Words the result of a restore of a path, for the command line and the dashboard. */
+export function resultLines(answer: PutAnswer, isDryRun: boolean): string[] {
+  const { Path, Node, Added, Replaced, Unchanged, Removed, Skipped, AsideIn } = answer;
+  const counts = [
+    [Added, "added"],
+    [Replaced, "replaced"],
+    [Unchanged, "unchanged"],
+    [Removed, "of the database set aside"],
+    [Skipped, "skipped (devices, sockets or pipes)"],
+  ] as const;
+  const summary = counts.filter(([count]) => count > 0)
+    .map(([count, what]) => `${filesText(count)} ${what}`).join(", ") || "no files";
+  const lines = [`${isDryRun ? "Would restore" : "Restored"} ${Path} on ${Node}: ${summary}`];
+  if (AsideIn) lines.push(`The former files stay in ${AsideIn} until you prune them`);
+  if (answer.NeedsDeployment && !isDryRun) {
+    lines.push(
+      "The cluster's copy can lack comments and unused variables. Check it, and run fleet up",
+    );
+  }
+  return lines;
 }

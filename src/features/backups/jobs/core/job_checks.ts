@@ -8,10 +8,9 @@ import { dataTitle, isDataName, isFolder, writtenSources } from "@/src/model/dat
 import type { View } from "@/src/model/view.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
 import { isSnapshotId } from "../../records/model/snapshot.ts";
-import { hasOwnHistories } from "../../records/core/backup_nodes.ts";
+import { hasOwnHistories, mayDifferFromBackups } from "../../records/core/backup_nodes.ts";
 import { isWanted, slotsOn } from "@/src/features/volumes/inventory/core/data_owners.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
-import { mayDifferFromBackups } from "../../records/core/backed_up_data.ts";
 import { type Node, nodeName } from "@/src/model/nodes/node.ts";
 import { isReplica } from "@/src/model/data/volume_backup.ts";
 import { isReady } from "@/src/core/data/location/reach.ts";

@@ -6,7 +6,12 @@ import { isFilledBy } from "@/src/core/data/waits/awaited_after_loss.ts";
 import type { View } from "@/src/model/view.ts";
 import type { AwaitedData } from "@/src/model/data/volume_backup.ts";
 import type { RecoveryPlan } from "../recovery.model.ts";
-import type { PlannedRestore, RestorePart, Snapshot } from "../../records/model/snapshot.ts";
+import {
+  backupIdOf,
+  type PlannedRestore,
+  type RestorePart,
+  type Snapshot,
+} from "../../records/model/snapshot.ts";
 import { planRestores } from "../../restore/core/restore_plan.ts";
 import { isBeingRestored, reservationOf } from "@/src/core/data/jobs/reservation.ts";
 import {
@@ -15,9 +20,12 @@ import {
   type LostData,
   missingNodes,
 } from "./recovery_obstacles.ts";
-import { backupNotes } from "./recovery_notes.ts";
 import { withReaders } from "./lost_project_files.ts";
 import { MAX_NAMES } from "../../jobs/core/job_checks.ts";
+import { unusual } from "../../records/model/losses.ts";
+import { isCache, lossWarning, passedOverNotes } from "../../restore/core/last_good.ts";
+import { byRank } from "../../restore/core/snapshot_ranking.ts";
+import { partialWarning } from "../../records/model/missing_parts.ts";
 
 /** The results of a job's parts each list all its names, and must fit in one entry of the Raft log. */
 const MAX_LISTED_CHARS = 250_000;
@@ -99,3 +107,21 @@ function inJobs(restore: PlannedRestore): PlannedRestore[] {
 
 const bringsBack = ({ Node, Parts }: PlannedRestore, { name, data }: LostData): boolean =>
   Parts.some(({ Name, Slots }) => Name === name && isFilledBy(data, Slots, Node));
+
+/**
+ * One sentence for each backup that is not the newest, or that lacks what an earlier one has.
+ * @param taken the snapshots that the recovery restores
+ */
+export function backupNotes(
+  view: View,
+  taken: readonly Snapshot[],
+  all: readonly Snapshot[],
+): string[] {
+  const ranked = all.toSorted(byRank);
+  const notes = taken.flatMap((snapshot) => [
+    ...passedOverNotes(snapshot, ranked),
+    ...unusual(snapshot.Lost).filter(({ Name }) => !isCache(view, Name)).map(lossWarning),
+    ...snapshot.Missing ? [partialWarning({ ...snapshot, ID: backupIdOf(snapshot) })] : [],
+  ]);
+  return [...new Set(notes)];
+}

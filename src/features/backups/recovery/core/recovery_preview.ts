@@ -7,7 +7,7 @@ import { backupIdOf, type Snapshot } from "../../records/model/snapshot.ts";
 import { laterPaths } from "../../restore/core/moved_project.ts";
 import { snapshotsForAll } from "../../restore/core/restore_plan.ts";
 import type { AppPreview, RecoveryPreview } from "../recovery.model.ts";
-import { backupNotes } from "./recovery_notes.ts";
+import { backupNotes } from "./recovery_plan.ts";
 import { lostProjectFiles } from "./lost_project_files.ts";
 import { type SavedData, savedData } from "./lost_data.ts";
 import type { Volume } from "@/src/model/data/volume.ts";

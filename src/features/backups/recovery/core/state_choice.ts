@@ -1,13 +1,13 @@
 /** Chooses the saved states from which a recovery may start. */
 import { FleetError } from "@/src/base/errors.ts";
 import { shownUrl } from "@/src/features/volumes/replace/model/repository_access.ts";
-import { realCluster } from "../../repository/model/cluster_traces.ts";
-import { shortResticId } from "../../repository/model/restic_ids.ts";
 import {
   makerText,
   newestOfEachCluster,
+  realCluster,
   type StateSnapshot,
-} from "../../repository/model/saved_states.ts";
+} from "../../repository/model/cluster_traces.ts";
+import { shortResticId } from "../../repository/model/restic_ids.ts";
 import { timeMs, timeText } from "@/src/model/meta.ts";
 import { descentOf } from "@/src/model/cluster/descent.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";

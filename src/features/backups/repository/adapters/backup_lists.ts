@@ -2,7 +2,7 @@
 import { timeMs } from "@/src/model/meta.ts";
 import { linkedBySlots, type Snapshot } from "../../records/model/snapshot.ts";
 import type { StackBackup } from "../../records/model/stack_backup.ts";
-import { lossesByBackup, lossFields } from "../core/loss_fields.ts";
+import { lossesByBackup, lossFields } from "../core/find_losses.ts";
 import type { RepositoryAccess } from "../model/backup_repository.ts";
 import { shortResticId } from "../model/restic_ids.ts";
 import {

@@ -1,13 +1,15 @@
 /**
- * Deletes snapshots and unused data, also from a full repository. If restic has no room for its
- * lock and a new index, this frees the reserve (`reserve.ts`), and works in small steps.
+ * Deletes snapshots and unused data, also from a full repository. restic must write a lock and a
+ * new index before it deletes anything. A repository in a folder therefore has a "reserve": a file
+ * that holds this room. If the room is needed, this deletes the reserve, and works in small steps.
  */
 import { cp } from "node:fs/promises";
 import { factsOf } from "@/src/base/errors.ts";
 import type { Restic } from "./restic.ts";
 import { silentMounts } from "@/src/features/volumes/disks/adapters/silent_mounts.ts";
 import { listSnapshots } from "./snapshot_list.ts";
-import { ensureReserve, releaseReserve } from "./reserve.ts";
+import { randomBytes } from "node:crypto";
+import { RESERVE } from "@/src/features/volumes/replace/adapters/repository_files.ts";
 
 /** The most snapshots that one restic command removes. */
 const MAX_FORGOTTEN = 1_000;
@@ -18,6 +20,8 @@ const MAX_FORGOTTEN = 1_000;
 const REPACK_STEPS = ["20M", "40M", "80M", "250M", "1G", "4G", "16G", "64G"];
 /** Deletes only wholly unused packs. The limit is 1 byte, because 0 is no limit in restic 0.12. */
 const NO_REPACK = ["--max-repack-size", "1"];
+const MIB = 1024 * 1024;
+const MAX_RESERVE_MIB = 1024;
 
 /** Whether the error says that the repository is full, and the repository is a folder. */
 function isFullFolder(url: string, error: unknown): boolean {
@@ -114,4 +118,41 @@ async function repackInSteps(restic: Restic, signal: AbortSignal): Promise<void>
     await restic.command(["prune", ...NO_REPACK], { signal });
     return;
   }
+}
+
+export const releaseReserve = (url: string, signal: AbortSignal): Promise<void> =>
+  tryInFolder(url, signal, () => Deno.remove(`${url}/${RESERVE}`));
+
+/** Keeps the reserve larger than restic's index, as far as the disk has room. */
+export const ensureReserve = (url: string, signal: AbortSignal): Promise<void> =>
+  tryInFolder(url, signal, async () => {
+    const sizeMib = await neededReserveMib(url);
+    const path = `${url}/${RESERVE}`;
+    const old = await Deno.lstat(path).catch(() => undefined);
+    if (old && old.size >= sizeMib * MIB) return;
+    // The file is made anew, because a container with this folder could have put a link there.
+    if (old) await Deno.remove(path);
+    using file = await Deno.open(path, { write: true, createNew: true, mode: 0o600 });
+    // The bytes are random, because zeros take no room on a file system that compresses.
+    for (let i = 0; i < sizeMib; i++) await file.write(randomBytes(MIB));
+  });
+
+async function neededReserveMib(url: string): Promise<number> {
+  let bytes = MIB / 2;
+  for await (const { name } of Deno.readDir(`${url}/index`)) {
+    bytes += (await Deno.lstat(`${url}/index/${name}`)).size;
+  }
+  return Math.min(Math.ceil(bytes / MIB), MAX_RESERVE_MIB);
+}
+
+/**
+ * Runs work on the reserve if the repository is a folder. A reserve is optional, so errors are
+ * ignored. `silentMounts` makes the work fail, and not hang, if a file server does not answer.
+ */
+async function tryInFolder(
+  url: string,
+  signal: AbortSignal,
+  work: () => Promise<void>,
+): Promise<void> {
+  if (url.startsWith("/")) await silentMounts.during([url], signal, work).catch(() => {});
 }

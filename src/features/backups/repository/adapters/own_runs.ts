@@ -1,12 +1,14 @@
 /**
- * Notes which processes were this node's runs of restic. A lock names its holder only by a host name
- * and a process id, and two machines can have the same host name.
+ * Notes which processes were this node's runs of restic, and ends them. A lock names its holder
+ * only by a host name and a process id, and two machines can have the same host name.
  */
 
 /** No run lasts this long. */
 const KEEP_MS = 30 * 24 * 60 * 60_000;
 /** A note is written just after its process has started, and a slow disk can delay it. */
 const NOTE_DELAY_MS = 60_000;
+/** Grace period in which restic can remove its lock after being told to exit. */
+const END_MS = 10_000;
 
 const folderIn = (cache: string): string => `${cache}/runs`;
 
@@ -48,4 +50,48 @@ export function isRunning(cache: string, pid: number): boolean {
   } catch {
     return false;
   }
+}
+
+/**
+ * Kills all restic processes that use this cache. The agent calls this at its start, when any such
+ * process is left from its last run. Finds none on systems without /proc.
+ */
+export function endOrphans(cache: string): void {
+  let found: Deno.DirEntry[] = [];
+  try {
+    found = [...Deno.readDirSync("/proc")].filter(({ name }) => /^\d+$/.test(name));
+  } catch {
+    return;
+  }
+  for (const { name } of found) {
+    try {
+      if (isRunning(cache, Number(name))) Deno.kill(Number(name), "SIGKILL");
+    } catch {
+      // The process has ended meanwhile.
+    }
+  }
+}
+
+/**
+ * Makes restic end when `signal` is aborted. SIGINT lets restic remove its lock; SIGKILL follows
+ * after {@link END_MS}. Call the returned function when restic has ended.
+ */
+export function stopWith(signal: AbortSignal, child: Deno.ChildProcess): () => void {
+  let timer: ReturnType<typeof setTimeout> | undefined;
+  const kill = (how: Deno.Signal) => {
+    try {
+      child.kill(how);
+    } catch {
+      // The process has ended already.
+    }
+  };
+  const stop = () => {
+    kill("SIGINT");
+    timer = setTimeout(() => kill("SIGKILL"), END_MS);
+  };
+  signal.addEventListener("abort", stop, { once: true });
+  return () => {
+    signal.removeEventListener("abort", stop);
+    clearTimeout(timer);
+  };
 }

@@ -6,17 +6,17 @@
 import { createHash } from "node:crypto";
 import { FleetError, kindOf } from "@/src/base/errors.ts";
 import type { Restic } from "./restic.ts";
-import { withoutFileNames } from "./restic_words.ts";
-import { type Listed, listSnapshots } from "./snapshot_list.ts";
-import { isFullId, shortResticId } from "../model/restic_ids.ts";
-import type { BadFile } from "../../records/model/repository_check.ts";
 import {
   announcesRetry,
   type FailedLoad,
   failedLoadsIn,
   showsDamage,
   skipsFile,
-} from "./damage_lines.ts";
+  withoutFileNames,
+} from "./restic_words.ts";
+import { type Listed, listSnapshots } from "./snapshot_list.ts";
+import { isFullId, shortResticId } from "../model/restic_ids.ts";
+import type { BadFile } from "../../records/model/repository_check.ts";
 
 /** The argument of `restic list` for each kind of file. */
 const LISTS = { pack: "packs", index: "index", snapshot: "snapshots", key: "keys", lock: "locks" };

@@ -22,10 +22,9 @@ import {
   tooLong,
 } from "./restic_output.ts";
 import { shellArguments } from "./byte_arguments.ts";
-import { stopWith } from "./stop_restic.ts";
-import { forgetRun, noteRun } from "./own_runs.ts";
+import { forgetRun, noteRun, stopWith } from "./own_runs.ts";
 import { clearLocks } from "./stale_locks.ts";
-import { announcesRetry } from "./damage_lines.ts";
+import { announcesRetry } from "./restic_words.ts";
 
 /**
  * The exit code of `backup` if some files could not be read. Other commands have failed with it.

@@ -5,11 +5,15 @@
 import type { KeepRules } from "@/src/model/data/volume_backup.ts";
 import type { RepositoryAccess } from "../model/backup_repository.ts";
 import { shortResticId } from "../model/restic_ids.ts";
-import { forgetSnapshots, pruneRepository } from "./full_repository.ts";
+import {
+  ensureReserve,
+  forgetSnapshots,
+  pruneRepository,
+  releaseReserve,
+} from "./full_repository.ts";
 import { type Data, oldStackSnapshots, oldVolumeSnapshots } from "./old_snapshots.ts";
 import type { Restic } from "./restic.ts";
 import { type Listed, listForRemoval, listSnapshots } from "./snapshot_list.ts";
-import { ensureReserve, releaseReserve } from "./reserve.ts";
 import { PASS, SET, STACK, STATE, VOID, WHOLE } from "./tag_names.ts";
 
 /** The time for each restic command that discards a snapshot. */

@@ -4,10 +4,9 @@ import { emptyRepository } from "@/tests/support/backup_node.ts";
 import { needing } from "@/tests/support/needs.ts";
 import { until } from "@/tests/support/until.ts";
 import { isFullId } from "../model/restic_ids.ts";
-import { noteRun } from "./own_runs.ts";
+import { endOrphans, noteRun } from "./own_runs.ts";
 import { Restic } from "./restic.ts";
 import { idOf, type Key, seal } from "./restic_format.ts";
-import { endOrphans } from "./stop_restic.ts";
 
 const { test } = needing("restic");
 const { signal } = new AbortController();

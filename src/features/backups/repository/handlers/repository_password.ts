@@ -16,8 +16,7 @@ import { askAnyNode, repositoryInPlace } from "./read_repository.ts";
 import { workerWarning } from "./set_repository.ts";
 import { clusterOf, type View } from "@/src/model/view.ts";
 import { descentOf } from "@/src/model/cluster/descent.ts";
-import { makerText, newestOfEachCluster } from "../model/saved_states.ts";
-import { mayStillRun } from "../model/cluster_traces.ts";
+import { makerText, mayStillRun, newestOfEachCluster } from "../model/cluster_traces.ts";
 
 /**
  * Changes the password through the first node that reaches the repository. Returns warnings.

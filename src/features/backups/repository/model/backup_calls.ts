@@ -20,7 +20,7 @@ import { WrittenProject } from "../../records/model/project_folder.ts";
 import { Lineage } from "@/src/features/volumes/content/content.model.ts";
 import { access } from "@/src/features/volumes/replace/model/repository_access.ts";
 import { BackupOrigin } from "../../records/model/backup_origin.ts";
-import { StateSnapshot } from "./saved_states.ts";
+import { StateSnapshot } from "./cluster_traces.ts";
 import { Blank } from "@/src/model/data/blank_data.ts";
 
 export const snapshot = textThat(isSnapshotId, "is not a snapshot");

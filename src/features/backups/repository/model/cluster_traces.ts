@@ -3,8 +3,8 @@
  * the real one. A "family" is a cluster and the clusters restored from its saved states.
  */
 import { type Ancestor, Descent } from "@/src/model/cluster/descent.ts";
-import { type Infer, obj, str } from "@/src/model/json.ts";
-import { timeMs } from "@/src/model/meta.ts";
+import { type Infer, list, obj, str } from "@/src/model/json.ts";
+import { minuteText, timeMs } from "@/src/model/meta.ts";
 
 /** A cluster as the repository shows it. `LastAt` is the time of its newest snapshot. */
 export const ClusterTrace = obj({ ...Descent.entries, LastAt: str });
@@ -20,7 +20,7 @@ export const mayStillRun = ({ LastAt }: ClusterTrace, nowMs: number): boolean =>
 export const familyOf = ({ ID, Ancestors }: Descent): string => Ancestors[0]?.ID ?? ID;
 
 /** When the cluster was made from a saved state. Undefined for the first of a family. */
-export const restoredAt = ({ Ancestors }: Descent): string | undefined => Ancestors.at(-1)?.Until;
+const restoredAt = ({ Ancestors }: Descent): string | undefined => Ancestors.at(-1)?.Until;
 
 const descendsFrom = ({ Ancestors }: Descent, id: string): boolean =>
   Ancestors.some(({ ID }) => ID === id);
@@ -81,4 +81,28 @@ function earlierHeirs({ ID, Until }: Ancestor, all: readonly ClusterTrace[]): An
   if (!real || real.ID === ID) return [];
   const between = real.Ancestors.slice(real.Ancestors.findIndex((other) => other.ID === ID) + 1);
   return [...between, { ID: real.ID, Until }];
+}
+
+/** The saved states of clusters, as a node lists them. */
+export const StateSnapshot = obj({
+  ID: str,
+  Time: str,
+  /** The cluster that has saved it. */
+  Maker: ClusterTrace,
+  /** The name of that cluster's leader. */
+  Node: str,
+  /** The `imageId` of each image that its services need. */
+  Images: list(str),
+});
+export type StateSnapshot = Infer<typeof StateSnapshot>;
+
+/** @param states newest first */
+export const newestOfEachCluster = (states: readonly StateSnapshot[]): StateSnapshot[] =>
+  [...Map.groupBy(states, ({ Maker }) => Maker.ID).values()].map(([newest]) => newest!);
+
+/** Describes the state's cluster. A restored cluster has its ancestor's names, so times must tell. */
+export function makerText({ Node, Maker }: StateSnapshot): string {
+  const beginning = restoredAt(Maker);
+  const origin = beginning ? `made by fleet restore at ${minuteText(beginning)}` : "never restored";
+  return `manager ${Node}, ${origin}, last backup at ${minuteText(Maker.LastAt)}`;
 }

@@ -2,7 +2,7 @@
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import type { MissingPart } from "@/src/model/data/volume_backup.ts";
 import { serviceLabels } from "../core/service_labels.ts";
-import { lineagesOf } from "../../records/core/lineage.ts";
+import { lineagesOf } from "../../records/core/backup_results.ts";
 import { repositoryAccess } from "../../repository/core/repository_access.ts";
 import { namesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import type { BackupSubject } from "../../repository/model/backup_calls.ts";

@@ -1,12 +1,18 @@
 /**
- * Decides when the scheduled backups of whole stacks are due. A stack has its own plan, or follows
- * the common plan for all stacks.
+ * Decides when the scheduled backups of whole stacks are due, and lists all schedules. A stack has
+ * its own plan, or follows the common plan for all stacks.
  */
 import { nextBackupMs } from "@/src/core/data/jobs/backup_state.ts";
-import { timeMs } from "@/src/model/meta.ts";
+import { timeMs, timeText } from "@/src/model/meta.ts";
 import { clusterOf, type View } from "@/src/model/view.ts";
 import type { BackupPlan } from "@/src/model/data/volume_backup.ts";
-import { ALL_STACKS, NEVER, newestBackup } from "../../records/model/stack_backup.ts";
+import {
+  ALL_STACKS,
+  type BackupSchedule,
+  NEVER,
+  newestBackup,
+  type StackResult,
+} from "../../records/model/stack_backup.ts";
 import { RETRY_MS } from "./due_backups.ts";
 import {
   servicesOf,
@@ -20,6 +26,8 @@ import { backupCover } from "./covered_data.ts";
 import { isProjectPart } from "../../records/model/project_parts.ts";
 import { jobOfStack } from "../../records/model/data_job.ts";
 import { cloneOf } from "@/src/model/stacks/clone.ts";
+import { compareText } from "@/src/base/compare_text.ts";
+import { failureOf } from "../../records/model/missing_parts.ts";
 
 /**
  * The plan that applies to the stack. A stack without a schedule of its own follows the common
@@ -117,4 +125,36 @@ export function backedUp(view: View): string[] {
   return stacksWithNewData(view).filter((stack) =>
     (hasSchedule(stack) || (hasBackup(stack) && runs(stack))) && hasDataToSave(view, stack)
   );
+}
+
+/** Lists the stacks and then the volumes that are backed up at set times, each sorted by name. */
+export function backupSchedules(view: View, nowMs: number): BackupSchedule[] {
+  const ofStacks = backedUp(view).flatMap((Name) => {
+    const last = view.get("backup", Name)?.LastBackup;
+    return rowOf({ Of: "stack", Name }, planOf(view, Name), last, nowMs) ?? [];
+  });
+  const ofVolumes = [...view.all("volume")].flatMap((volume) =>
+    rowOf({ Of: "volume", Name: volume.ID }, volume.BackupPlan, volume.LastBackup, nowMs) ?? []
+  );
+  return [...ofStacks, ...ofVolumes.sort((a, b) => compareText(a.Name, b.Name))];
+}
+
+/** One row of the list; undefined if the plan has no schedule. */
+function rowOf(
+  subject: Pick<BackupSchedule, "Of" | "Name">,
+  plan: BackupPlan | undefined,
+  last: Pick<StackResult, "At" | "Problem" | "Missing"> | undefined,
+  nowMs: number,
+): BackupSchedule | undefined {
+  if (plan?.Schedule === undefined || plan.Schedule === NEVER) return undefined;
+  const nextMs = nextBackupMs({ BackupPlan: plan }, nowMs);
+  const row = {
+    ...subject,
+    Schedule: plan.Schedule,
+    Zone: plan.Zone ?? "UTC",
+    ...(nextMs && { Next: timeText(nextMs) }),
+  };
+  if (!last) return row;
+  const Problem = failureOf(last);
+  return { ...row, Last: { At: last.At, ...(Problem && { Problem }) } };
 }

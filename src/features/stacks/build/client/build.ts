@@ -13,11 +13,12 @@ import type { BuiltImages } from "../../request/request.model.ts";
 import type { BuildContext, BuildFlags } from "./build_context.ts";
 import { chooseBuilder } from "./choose_builder.ts";
 import { type RunBuild, runDocker } from "./docker_build.ts";
-import type { StoredImage } from "./stored_image.ts";
+import { ownBuild, sharesName, type StoredImage, storedImage } from "./own_build.ts";
 import { buildInOrder } from "./build_in_order.ts";
-import { imageNames, type Run } from "./build_run.ts";
-import { sharesName } from "./own_build.ts";
-import { reuseImages } from "./reuse_images.ts";
+import { imageNames, type ImagesByKey, recordBuild, type Run } from "./build_run.ts";
+import { canReuseBuilds } from "./earlier_build.ts";
+import { chooseSource } from "./existing_image.ts";
+import { privateTag, storeBuild, tagImage } from "./store_build.ts";
 
 interface BuildOptions {
   /** Returns the value of one of the project's variables. */
@@ -90,4 +91,48 @@ function byImageAndService(run: Run, images: readonly [string, StoredImage][]): 
     byName.set(stackService(run.stack, key), image);
   }
   return Object.fromEntries(byName);
+}
+
+/** The existing images that make a build needless. */
+async function reuseImages(run: Run, keys: readonly string[]): Promise<ImagesByKey> {
+  const images: ImagesByKey = new Map();
+  for (const key of keys) {
+    const image = await maybeReuseImage(run, key);
+    if (image) images.set(key, image);
+  }
+  return images;
+}
+
+/** Undefined if the service needs a build. */
+async function maybeReuseImage(run: Run, key: string): Promise<StoredImage | undefined> {
+  const when = run.flags.builds?.(key) ?? "always";
+  if (when === "always") return undefined;
+  const cluster = run.context.client;
+  const names = imageNames(run, key);
+  // This can differ from `names.clusterTag`, if another project's build has taken that tag.
+  const projectBuild = await ownBuild(cluster, run.stack, run.entries, {
+    key,
+    running: names.runningImage,
+  });
+  const inCluster = projectBuild === undefined
+    ? undefined
+    : await storedImage(cluster, projectBuild);
+  const source = await chooseSource(run.builder, names, {
+    projectBuild,
+    isInCluster: inCluster !== undefined,
+    rebuildsRemoved: when === "missing",
+  });
+  if (source === "build") return undefined;
+  return source === "cluster" ? inCluster : await storeEngineImage(run, key);
+}
+
+/** Stores the image that the builder has under the name in the file, as if it was just built. */
+async function storeEngineImage(run: Run, key: string): Promise<StoredImage> {
+  const { builder, say } = run;
+  const { clusterTag, composeName, runningImage } = imageNames(run, key);
+  const tag = privateTag(clusterTag);
+  await tagImage(builder.client, composeName, tag);
+  const compares = await canReuseBuilds(builder.client);
+  const reference = await storeBuild(builder, tag, { running: runningImage, compares, say });
+  return await recordBuild(run, key, reference);
 }

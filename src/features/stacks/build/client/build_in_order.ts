@@ -8,7 +8,7 @@ import { platformsToBuild } from "./build_platforms.ts";
 import { buildOnEngine, type BuildTools, findTools, hideValues } from "./docker_build.ts";
 import { cacheArguments } from "./earlier_build.ts";
 import { noteBuild, privateTag, storeBuild } from "./store_build.ts";
-import type { StoredImage } from "./stored_image.ts";
+import type { StoredImage } from "./own_build.ts";
 import { imageNames, type ImagesByKey, recordBuild, type Run } from "./build_run.ts";
 
 /** Builds the images of these services, each after the images that it is based on. */

@@ -12,9 +12,8 @@ import { stackService } from "@/src/model/stacks/compose_labels.ts";
 import type { BuildContext, BuildFlags } from "./build_context.ts";
 import type { Builder } from "./choose_builder.ts";
 import type { RunBuild } from "./docker_build.ts";
-import { sharesName } from "./own_build.ts";
+import { describeImage, sharesName, type StoredImage } from "./own_build.ts";
 import type { ImageNames } from "./existing_image.ts";
-import { describeImage, type StoredImage } from "./stored_image.ts";
 
 /**
  * The values that all steps of one call of `buildImages` share. A service's "key" is its name

@@ -5,10 +5,9 @@
 import { connectedUser } from "@/src/base/connected_user.ts";
 import { type Duplex, splice } from "@/src/base/duplex.ts";
 import { parseHostPort } from "@/src/base/addresses.ts";
-import { ownNodeId } from "@/src/client/fleet_info.ts";
+import { getNode, ownNodeId } from "@/src/client/nodes.ts";
 import { type ApiClient, connect } from "@/src/client/client.ts";
 import { findMachine } from "@/src/client/find_machine.ts";
-import { getNode } from "@/src/client/nodes.ts";
 import type { BuildContext } from "./build_context.ts";
 import { LOCAL_ENGINE } from "../../docker_config/docker_config.client.ts";
 import { IMAGE_REGISTRY } from "@/src/model/images/cluster_image.ts";

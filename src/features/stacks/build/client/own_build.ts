@@ -2,13 +2,15 @@
  * Finds a project's own build in the cluster's registry. Two projects with the same `image:` store
  * their builds under one tag, and must not run each other's.
  */
-import type { ApiClient } from "@/src/client/client.ts";
+import { type ApiClient, ApiError } from "@/src/client/client.ts";
 import type { ListedImage } from "@/src/features/images/model/image.ts";
 import { builtImage } from "@/src/core/stack/naming.ts";
 import type { ServiceEntry } from "@/src/core/stack/stack_file.ts";
 import { clusterImage } from "@/src/model/images/cluster_image.ts";
 import { stackService } from "@/src/model/stacks/compose_labels.ts";
 import { taggedImage } from "@/src/model/images/tagged_image.ts";
+import type { Distribution } from "@/src/model/images/pinned_image.ts";
+import type { BuiltImages } from "../../request/request.model.ts";
 
 /**
  * The name of this project's build of a service in the cluster. That is usually the service's tag.
@@ -46,3 +48,26 @@ export async function ownBuild(
 /** Whether other projects can store their builds under the same name. */
 export const sharesName = ({ image }: ServiceEntry): boolean =>
   image !== undefined && !clusterImage(image);
+
+export type StoredImage = BuiltImages[string];
+
+/**
+ * The digest and the platforms of the image with this tag in the cluster, if there is one. A
+ * deployment sends both to the manager, so that all nodes run exactly that image.
+ */
+export async function storedImage(
+  client: ApiClient,
+  image: string,
+): Promise<StoredImage | undefined> {
+  return await describeImage(client, image).catch((error) => {
+    // Engines pass a registry's "not found" on with several statuses.
+    if (!(error instanceof ApiError)) throw error;
+    return undefined;
+  });
+}
+
+/** @throws ApiError if the cluster lacks the image */
+export async function describeImage(client: ApiClient, image: string): Promise<StoredImage> {
+  const { Descriptor, Platforms } = await client.get<Distribution>(`/distribution/${image}/json`);
+  return { Descriptor: { digest: Descriptor?.digest ?? "" }, Platforms: Platforms ?? [] };
+}

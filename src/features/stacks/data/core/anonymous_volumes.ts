@@ -14,6 +14,7 @@ import {
   hasOneReplica,
   keepsAnonymousVolumes,
   keptVolumes,
+  keyParts,
   mountsOf,
   pathOf,
   runsForever,
@@ -23,7 +24,6 @@ import {
   withVolumeNames,
   withVolumes,
 } from "@/src/core/stack/convert/unnamed_volumes.ts";
-import { keyParts } from "@/src/core/stack/convert/volume_keys.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { cleanPath } from "@/src/model/data/task_data.ts";
 import type { StackData } from "../../records/model/stack.ts";

@@ -9,8 +9,9 @@ import {
   mountedPaths,
   mountsOf,
   runsForever,
+  volumeKey,
+  type VolumesByPath,
 } from "@/src/core/stack/convert/unnamed_volumes.ts";
-import { volumeKey, type VolumesByPath } from "@/src/core/stack/convert/volume_keys.ts";
 import { getsNewContainers, type ServicePlan } from "@/src/core/stack/plan/plan.ts";
 import { sharingOf } from "@/src/model/services/sharing.ts";
 import { followsCompose } from "@/src/model/stacks/compose_labels.ts";

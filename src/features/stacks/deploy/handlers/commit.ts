@@ -12,7 +12,7 @@ import type { DeployAnswer } from "../../request/request.model.ts";
 import type { Deployment } from "../../records/model/stack.ts";
 import { clientOf, KEEP_MS } from "../../one_offs/life_cycle.core.ts";
 import type { RunRequest } from "../../request/run_request.model.ts";
-import { bounded, bytesOf } from "../../versions/core/version_limits.ts";
+import { bounded, bytesOf } from "../../versions/core/keep_version.ts";
 
 /** The room for the writes and the version in one entry of the log, which has 1.5 MiB. */
 const ROOM_BYTES = 1200 * 1024;

@@ -14,7 +14,7 @@ import type { SecretSpec } from "@/src/model/files/secret.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { servicesOf } from "../../records/core/stack_services.ts";
 import { currentVersion } from "../../versions/core/history.ts";
-import { bounded, bytesOf } from "../../versions/core/version_limits.ts";
+import { bounded, bytesOf } from "../../versions/core/keep_version.ts";
 import { checkGateOpen } from "@/src/model/upgrade/gate.ts";
 import type { Write } from "../../writes/write.model.ts";
 import { joinRefusals } from "../../writes/core/joined_refusals.ts";

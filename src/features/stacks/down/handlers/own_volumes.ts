@@ -2,7 +2,7 @@
 import type { RouteParts } from "@/src/api/routes/parts.ts";
 import { isFolderEntry } from "../../records/core/data_entries.ts";
 import { servicesOf } from "../../records/core/stack_services.ts";
-import { declaredVolumes } from "../../records/core/named_volumes.ts";
+import { declaredVolumes } from "../../records/core/data_list.ts";
 import { currentVersion } from "../../versions/core/history.ts";
 import { dataOfStack, replicaVolumes, wasOwnedBy } from "../../data/core/own_data.ts";
 import { desiredByVersion } from "../../data/file_data.handlers.ts";

@@ -1,11 +1,12 @@
 /**
- * The manager's side of `fleet down`: removes a stack's services and networks, and keeps its
- * history. Data stays, unless the request asks to remove the volumes.
+ * The manager's side of `fleet down` and `fleet stack rm`. Both remove a stack's services and
+ * networks. Only `stack rm` also removes its secrets, configs and history. Data stays, unless
+ * `down` is asked to remove the volumes.
  */
 import type { Backend } from "@/src/api/backend.ts";
 import { nodesData } from "@/src/api/data_feature.ts";
 import type { RouteParts } from "@/src/api/routes/parts.ts";
-import { FleetError } from "@/src/base/errors.ts";
+import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
 import { dataOfServices } from "../../data/core/own_data.ts";
 import type { DownAnswer, DownRequest, Removal } from "../down_request.model.ts";
 import type { Deployment } from "../../records/model/stack.ts";
@@ -15,11 +16,15 @@ import { removeVolumes } from "./remove_volumes.ts";
 import { currentDeployment } from "../../versions/model/stack_lookups.ts";
 import { readAs } from "../../request/read_as.handlers.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
-import { planDown } from "../plan_down.core.ts";
+import { idsInStack, planDown } from "../plan_down.core.ts";
 import { requesterOf } from "../../operations/begin_operation.handlers.ts";
+import { withOneOffs } from "../../records/core/stack_services.ts";
+import { dependencyGroups } from "@/src/model/services/dependencies.ts";
 
 /** If a `down` has no result this long after its timeout, no leader is working on it. */
 const LATE_MS = 120_000;
+/** Services are removed first, because they use the other objects. */
+const KINDS = ["service", "secret", "config", "network"] as const;
 
 /**
  * Removes the services that the request names, or else all services and the networks. The history
@@ -87,7 +92,7 @@ async function refreshDataRecords(
  * Waits for the end of the `down` that has just `begun`, or else of an earlier `down` whose tasks
  * are still stopping. Returns its last record, or undefined if there was nothing to wait for.
  */
-export async function untilStopped(
+async function untilStopped(
   own: Backend,
   stack: string,
   begun: Deployment | undefined,
@@ -106,4 +111,36 @@ export async function untilStopped(
     down = await nextRecord(own, down!.ID, down!.Version.Index, signal);
   }
   return down;
+}
+
+/**
+ * Removes all services, secrets, configs and networks of a stack, and its history.
+ * @throws FleetError not-found; conflict if some objects stay, for example because services outside
+ * the stack use them. All others are removed even then.
+ */
+export async function removeStack(parts: RouteParts, name: string, signal: AbortSignal) {
+  const { backend } = parts;
+  const { value: found } = await backend.read(
+    (view) =>
+      KINDS.flatMap((kind) => idsInStack(view, kind, name).sort().map((id) => ({ kind, id }))),
+    signal,
+  );
+  if (found.length === 0) throw new FleetError("not-found", `nothing found in stack: ${name}`);
+  const { value: services } = await backend.read((view) => withOneOffs(view, name), signal);
+  if (dependencyGroups(services).length > 1) {
+    // This stops the services in order. Its errors can be ignored, because the removals below meet
+    // the same refusals and report them.
+    await takeDown(parts, name, {}, signal)
+      .then(({ Deployment }) => untilStopped(parts.own, name, Deployment, signal))
+      .catch(() => signal.throwIfAborted());
+  }
+  const refusals: string[] = [];
+  for (const { kind, id } of found) {
+    await backend.call(`${kind}.remove`, { id }, signal).catch((error) => {
+      if (kindOf(error) !== "not-found") refusals.push(messageOf(error));
+    });
+  }
+  if (refusals.length > 0) {
+    throw new FleetError("conflict", `some of ${name} stays: ${refusals.join("; ")}`);
+  }
 }

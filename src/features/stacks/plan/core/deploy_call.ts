@@ -1,5 +1,10 @@
 /** The last step of a plan: builds the call `stack.deploy` for the leader. */
-import type { NewVersion } from "../../versions/core/keep_version.ts";
+import {
+  bounded,
+  bytesOf,
+  MAX_VERSION_BYTES,
+  type NewVersion,
+} from "../../versions/core/keep_version.ts";
 import { mayMountHosts } from "@/src/core/access/service_change.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import type { StackPlan } from "@/src/core/stack/plan/plan.ts";
@@ -17,7 +22,6 @@ import { withOrigin } from "../../project_files/core/project_folder.ts";
 import { baseOf } from "../../versions/core/files_origin.ts";
 import { runsTheSame } from "../../versions/core/same_versions.ts";
 import { editsOf } from "../../versions/core/undone_changes.ts";
-import { bounded, bytesOf, MAX_VERSION_BYTES } from "../../versions/core/version_limits.ts";
 import type { View } from "@/src/model/view.ts";
 import type { DeployCall } from "../deploy_arguments.model.ts";
 import { stackService } from "@/src/model/stacks/compose_labels.ts";

@@ -1,9 +1,11 @@
-/** Reads a project's file or folder on this node for the leader, which stores its edits. */
+/**
+ * Reads a project's file or folder on this node for the leader, which finds and stores its edits.
+ */
 import { examinePath } from "@/src/adapters/host/project_files.ts";
 import { digestOf } from "@/src/base/digest.ts";
 import { overlaps } from "@/src/model/data/task_data.ts";
-import { PART_CHARS, unpack } from "@/src/model/project_files/packed_files.ts";
-import type { FileContent } from "../model/file_content.ts";
+import { contentDigest, PART_CHARS, unpack } from "@/src/model/project_files/packed_files.ts";
+import type { FileContent } from "../model/file_calls.ts";
 
 /** The limit of a config. A secret or config is one object, and so one piece. */
 const MAX_PLAIN_KIB = 1_000;
@@ -40,4 +42,20 @@ export async function readContent(request: ContentRequest): Promise<FileContent>
   const end = (piece + 1) * pieceChars;
   const Piece = content.slice(piece * pieceChars, end);
   return { State: "new", Digest, Piece, IsLast: end >= content.length };
+}
+
+/**
+ * Whether the contents at a path differ from the copy that the cluster has stored at deployment.
+ * False for a missing or empty path. The files in the `hollow` folders do not count.
+ */
+export async function isEdited(
+  path: string,
+  copyDigest: string,
+  hollow: readonly string[] = [],
+): Promise<boolean> {
+  const { state, packed } = await examinePath(path, Deno.readFile, hollow);
+  if (state !== "filled") return false;
+  // Contents that cannot be packed, as when they have grown too large, are not those of the copy.
+  if (!packed) return true;
+  return await contentDigest(unpack(Uint8Array.fromBase64(packed))) !== copyDigest;
 }

@@ -2,8 +2,7 @@
 import { digestOf } from "@/src/base/digest.ts";
 import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
 import type { SeenFile } from "../model/seen_files.ts";
-import type { FileContent } from "../model/file_content.ts";
-import { FILE_CALLS } from "../model/file_calls.ts";
+import { FILE_CALLS, type FileContent } from "../model/file_calls.ts";
 
 /** Enough for the largest archive, with the list of its files. */
 const MAX_PIECES = 12;

@@ -4,7 +4,11 @@
  * aside.
  */
 import { ASIDE_NAME, STACKS_FOLDER } from "@/src/model/containers/bind_settings.ts";
-import { unpack } from "@/src/model/project_files/packed_files.ts";
+import { PACKED_LABEL, unpack } from "@/src/model/project_files/packed_files.ts";
+import type { View } from "@/src/model/view.ts";
+import { hasRun, historyOf } from "../../versions/core/history.ts";
+import type { PlannedBind } from "./planned_bind.ts";
+import { contentOf } from "../../versions/model/stack_lookups.ts";
 
 const MAX_NAMED = 5;
 const MAX_NAME_CHARS = 100;
@@ -59,4 +63,28 @@ function filesIn(packed: string): Map<string, string> | undefined {
   } catch {
     return undefined;
   }
+}
+
+/** A warning if the new content lacks or replaces files that were sent before. */
+export function droppedFiles(view: View, stack: string, bind: PlannedBind): string | undefined {
+  const { source, travels } = bind;
+  const { relative, packed: after } = bind.path;
+  if (!travels || source === undefined || relative === undefined) return undefined;
+  const before = lastSentContent(view, stack, relative);
+  if (before === undefined || before === after) return undefined;
+  return droppedFilesWarning({ stack, relative, source, before, after });
+}
+
+/** The path's packed content from the newest version that has run and has stored such content. */
+function lastSentContent(view: View, stack: string, relative: string): string | undefined {
+  for (const { version } of historyOf(view, stack).filter(hasRun)) {
+    const names = (version.Parts?.Files ?? [])
+      .filter((file) => view.get("secret", file.ID)?.Spec.Labels?.[PACKED_LABEL] === relative)
+      .map((file) => file.Name)
+      // The names end with the number of their part, and 10 comes after 9.
+      .sort((a, b) => a.length - b.length || (a < b ? -1 : 1));
+    const content = contentOf(view, version, names);
+    if (content) return content;
+  }
+  return undefined;
 }

@@ -6,9 +6,8 @@
 import type { FileRequest } from "@/src/core/stack/convert/convert_files.ts";
 import { fileIds, SUPERSEDED_LABEL } from "@/src/model/files/file_versions.ts";
 import type { Secret } from "@/src/model/files/secret.ts";
-import { PACKED_LABEL, PART_CHARS } from "@/src/model/project_files/packed_files.ts";
+import { pack, PACKED_LABEL, PART_CHARS, unpack } from "@/src/model/project_files/packed_files.ts";
 import type { PlannedBind } from "./planned_bind.ts";
-import { withStoredOwners } from "./stored_owners.ts";
 import type { Surroundings } from "./surroundings.ts";
 
 type StoredPart = Pick<Secret, "ID" | "Spec">;
@@ -113,4 +112,20 @@ function newParts(
     entry: { labels: { [PACKED_LABEL]: relative } },
     data,
   }));
+}
+
+/**
+ * Only root can give a file to another user, so the files of a checkout belong to the person who
+ * has made it. The containers must still see the owners that they had. Gives each entry the owner
+ * that the stored copy has at the same path. A new entry gets the owner of the copy's root. All
+ * archives are in base64.
+ */
+function withStoredOwners(packed: string, stored: string): string {
+  const entries = unpack(Uint8Array.fromBase64(stored));
+  const byPath = new Map(entries.map((entry) => [entry.path, entry]));
+  const owned = unpack(Uint8Array.fromBase64(packed)).map((entry) => {
+    const { uid, gid } = byPath.get(entry.path) ?? entries[0]!;
+    return { ...entry, uid, gid };
+  });
+  return pack(owned).toBase64();
 }

@@ -20,7 +20,7 @@ import { planPaths } from "./plan_paths.ts";
 import type { PlannedBind } from "./planned_bind.ts";
 import { type Surroundings, surroundingsOf } from "./surroundings.ts";
 import { type KeptPath, pathsOfVersion, toKeptPath } from "./kept_paths.ts";
-import { droppedFiles } from "./sent_before.ts";
+import { droppedFiles } from "./dropped_files.ts";
 
 export interface PlacedPaths {
   /** The compose file with the nodes' paths and the secrets instead of the project's paths. */

@@ -6,6 +6,7 @@ import type { FileUse } from "@/src/base/file_limits.ts";
 import type { ApiClient } from "@/src/client/client.ts";
 import type { FoundPath } from "@/src/core/stack/project_files/project_paths.ts";
 import type { PathAccess } from "../../records/model/stack.ts";
+import { FleetError, kindOf } from "@/src/base/errors.ts";
 
 /** The part of a machine that a stack's files and variables come from. */
 export interface FileEnvironment {
@@ -43,4 +44,17 @@ export interface FileContext {
   /** It is asked only in a clone's folder, whether that clone still exists. */
   readonly client?: ApiClient;
   warn(line: string): void;
+}
+
+/** Whether there is no file of that name. A folder of that name counts as no file. */
+export const isAbsent = (error: unknown): boolean =>
+  kindOf(error) === "not-found" || error instanceof Deno.errors.IsADirectory;
+
+/**
+ * Rethrows `error` if fleet itself has refused to read the file. Ignores a missing file, and the
+ * errors of the operating system.
+ * @throws FleetError
+ */
+export function throwRefusal(error: unknown): void {
+  if (error instanceof FleetError && error.kind !== "not-found") throw error;
 }

@@ -1,14 +1,13 @@
 /** Reads the data of a stack's secrets and configs, for the request that deploys it. */
-import { FleetError } from "@/src/base/errors.ts";
+import { FleetError, messageOf } from "@/src/base/errors.ts";
 import type { DesiredStack } from "@/src/core/stack/convert/desired.ts";
 import type { Lookup } from "@/src/core/stack/variables/interpolate.ts";
 import type { StackFile } from "@/src/core/stack/stack_file.ts";
 import { usedFiles } from "@/src/core/stack/plan/references.ts";
 import { neededServices } from "@/src/core/stack/load/unread_files.ts";
 import { stackService } from "@/src/model/stacks/compose_labels.ts";
-import type { FileContext } from "./file_context.ts";
+import type { FileContext, FileEnvironment } from "./file_context.ts";
 import type { ComposeFlags } from "./find_compose.ts";
-import { readData } from "./read_data.ts";
 import type { FileRequest } from "@/src/core/stack/convert/convert_files.ts";
 
 /**
@@ -50,4 +49,32 @@ export function filesToRead(
   if (!needs) return desired.files;
   const names = neededServices(file, needs).map((key) => stackService(desired.name, key));
   return usedFiles(desired.files, desired.services.filter(({ Name }) => names.includes(Name!)));
+}
+
+/**
+ * The data of a secret or config in base64. Undefined if a driver supplies the data.
+ * @throws FleetError invalid
+ */
+async function readData(
+  { env }: { readonly env: Pick<FileEnvironment, "readFile"> },
+  { kind, name, entry }: FileRequest,
+  lookup: Lookup,
+): Promise<string | undefined> {
+  if (entry.driver !== undefined) return undefined;
+  if (entry.content !== undefined) return new TextEncoder().encode(entry.content).toBase64();
+  if (entry.environment !== undefined) {
+    const value = lookup(entry.environment);
+    if (value === undefined) {
+      throw new FleetError(
+        "invalid",
+        `${kind} ${name}: the variable ${entry.environment} with its data is not set`,
+      );
+    }
+    return new TextEncoder().encode(value).toBase64();
+  }
+  try {
+    return (await env.readFile(entry.file ?? "", "secret")).toBase64();
+  } catch (error) {
+    throw new FleetError("invalid", `${kind} ${name}: ${entry.file}: ${messageOf(error)}`);
+  }
 }

@@ -7,8 +7,7 @@ import { fileText } from "@/src/base/text_file.ts";
 import type { Rules } from "@/src/core/stack/rules.ts";
 import { parseDotEnv } from "@/src/core/stack/variables/env_file.ts";
 import type { Lookup } from "@/src/core/stack/variables/interpolate.ts";
-import type { FileContext } from "./file_context.ts";
-import { isAbsent, throwRefusal } from "./file_errors.ts";
+import { type FileContext, isAbsent, throwRefusal } from "./file_context.ts";
 
 interface EnvFile {
   readonly name: string;

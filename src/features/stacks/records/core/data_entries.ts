@@ -3,12 +3,14 @@
  * an anonymous volume has no name, and `./data` depends on the project's folder. With the list,
  * later deployments mount the same data.
  */
-import { mountsOf, pathOf, volumeName } from "@/src/core/stack/convert/unnamed_volumes.ts";
 import {
   groupedByPath,
   keyedVolumes,
+  mountsOf,
+  pathOf,
+  volumeName,
   type VolumesByPath,
-} from "@/src/core/stack/convert/volume_keys.ts";
+} from "@/src/core/stack/convert/unnamed_volumes.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { StackData } from "../model/stack.ts";
 

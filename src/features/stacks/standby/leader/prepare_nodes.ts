@@ -12,11 +12,13 @@ import { sameValue } from "@/src/core/dispatcher/assignments.ts";
 import { type StandbyNode, standbyOf } from "@/src/model/stacks/standby.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import type { Leader } from "@/src/roles/manager/cluster_work.ts";
-import { MAX_SENTENCE_CHARS } from "../../versions/core/version_limits.ts";
+import { MAX_SENTENCE_CHARS } from "../../versions/core/keep_version.ts";
 import { portsOf } from "@/src/model/ports/find_taken_port.ts";
 import { appsWithStandby } from "../core/standby_problems.ts";
 import { type Blockage, findBlockage, findReplacement, runningTasks } from "./blocked_nodes.ts";
-import { bringImage } from "./bring_image.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import { maybeStoreFromEngine } from "@/src/features/images/rescue_image.calls.ts";
+import { DATA_CALLS } from "@/src/features/volumes/jobs/data_calls.model.ts";
 
 const POLL_MS = 5_000;
 /** At most this many apps get their images at once. */
@@ -173,5 +175,30 @@ export class StandbyNodes {
     const { store, perform } = this.#options;
     if (sameValue(standbyOf(store, name)?.Node, node)) return;
     await perform("stack.standby-node", { name, ...(node && { node }) });
+  }
+}
+
+/**
+ * Brings the image of one service into the engine of its app's standby node. If no registry serves
+ * the image, it comes from the engine of the app's own node, `from`.
+ * @throws FleetError if the node `to` cannot get the image
+ */
+async function bringImage(
+  link: Pick<Leader, "store" | "clock" | "ask">,
+  task: Task,
+  { from, to }: { readonly from: string | undefined; readonly to: string },
+  signal: AbortSignal,
+): Promise<void> {
+  const { Image: image = "", PullOptions } = task.Spec.ContainerSpec ?? {};
+  const auth = PullOptions?.RegistryAuth;
+  const args = auth === undefined ? { image } : { image, auth };
+  const pull = () => callNode(link, to, DATA_CALLS["volume-image"], args, { signal });
+  try {
+    await pull();
+  } catch (error) {
+    signal.throwIfAborted();
+    const request = { image, nodeId: from, onlyHeld: false };
+    if (!await maybeStoreFromEngine(link, request, signal)) throw error;
+    await pull();
   }
 }

@@ -3,8 +3,12 @@
  * refuses compose files that would give a service other data than it has now.
  */
 import { MAX_RECORDED_SLOT } from "@/src/core/data/location/uses.ts";
-import { keptVolumes, mountsOf, pathOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
-import { volumeKey } from "@/src/core/stack/convert/volume_keys.ts";
+import {
+  keptVolumes,
+  mountsOf,
+  pathOf,
+  volumeKey,
+} from "@/src/core/stack/convert/unnamed_volumes.ts";
 import { replicaVolume } from "@/src/model/data/replica_volumes.ts";
 import { cleanPath, dataTitle, isFolder } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";

@@ -4,10 +4,10 @@
  */
 import { FleetError } from "@/src/base/errors.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
-import { volumeKey } from "@/src/core/stack/convert/volume_keys.ts";
+import { volumeKey } from "@/src/core/stack/convert/unnamed_volumes.ts";
 import { REPO_LABEL } from "@/src/model/stacks/repo_names.ts";
 import { overlaps } from "@/src/model/data/task_data.ts";
-import { keptSubnets } from "../../records/core/kept_subnets.ts";
+import { keptSubnets } from "../../records/core/data_list.ts";
 import type { View } from "@/src/model/view.ts";
 import type { DataForCompose, EjectPlan } from "../model/eject.ts";
 import { servicesOf } from "../../records/core/stack_services.ts";

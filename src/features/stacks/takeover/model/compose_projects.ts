@@ -1,5 +1,6 @@
 /** The list of projects that Docker Compose still has on the cluster's nodes. */
 import { bool, type Infer, int, list, map, obj, str } from "@/src/model/json.ts";
+import { callTable, noArgs } from "@/src/model/calls/node_call.ts";
 
 /** The most projects of one node. */
 export const MAX_PROJECTS = 500;
@@ -40,3 +41,8 @@ export interface ComposeProjects {
   /** The names of the nodes that are down, have another version, or did not answer. */
   readonly Silent: readonly string[];
 }
+
+export const TAKEOVER_CALLS = callTable({
+  /** The projects of Docker Compose on the node's engine. */
+  "compose-projects": { timeoutMs: 5_000, args: noArgs, answer: list(FoundProject) },
+});

@@ -9,7 +9,7 @@ import { awaitedBy, isOptional } from "@/src/model/services/dependencies.ts";
 import { type Task, wasRefused } from "@/src/model/tasks/task.ts";
 import { withCrashes } from "@/src/model/tasks/task_restarts.ts";
 import type { Progress } from "../../records/model/stack.ts";
-import { MAX_SENTENCE_CHARS } from "../../versions/core/version_limits.ts";
+import { MAX_SENTENCE_CHARS } from "../../versions/core/keep_version.ts";
 import { RESULT_OF_ANSWER } from "../../records/model/finding.ts";
 import { hopelessCause } from "./blocked_services.ts";
 import type { Context, Subject } from "./assessed_service.ts";

@@ -11,7 +11,7 @@ import type { Task } from "@/src/model/tasks/task.ts";
 import { failedForGood } from "@/src/model/tasks/task_endings.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Deployment } from "../../records/model/stack.ts";
-import { MAX_SENTENCE_CHARS } from "../../versions/core/version_limits.ts";
+import { MAX_SENTENCE_CHARS } from "../../versions/core/keep_version.ts";
 import { lacksNodeForGood, lacksNodeOfGlobal } from "../../placement/core/try_placement.ts";
 import { wantsNoTasks } from "@/src/model/services/stopped.ts";
 import { finalRefusal, isMisfit, refusalWithoutRetry } from "./refused_tasks.ts";

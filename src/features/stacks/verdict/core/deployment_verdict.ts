@@ -6,7 +6,7 @@ import { timeMs, timeText } from "@/src/model/meta.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Deployment, Progress } from "../../records/model/stack.ts";
 import { needsOf } from "../../operations/core/verdict.ts";
-import { MAX_SENTENCE_CHARS } from "../../versions/core/version_limits.ts";
+import { MAX_SENTENCE_CHARS } from "../../versions/core/keep_version.ts";
 import { causeOf } from "../deployment_findings.model.ts";
 import { type Assessment, assessService } from "./assess_service.ts";
 import { RECOVERED_MS } from "./service_crashes.ts";

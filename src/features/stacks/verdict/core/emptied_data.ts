@@ -8,7 +8,7 @@ import { withCrashes } from "@/src/model/tasks/task_restarts.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Deployment, Progress } from "../../records/model/stack.ts";
 import { reasonOf } from "./deployment_verdict.ts";
-import { MAX_SENTENCE_CHARS } from "../../versions/core/version_limits.ts";
+import { MAX_SENTENCE_CHARS } from "../../versions/core/keep_version.ts";
 
 /** The deployment, with a plain reason in place of each advice about lost data. */
 export function withoutDataAdvice(view: View, deployment: Deployment): Deployment {

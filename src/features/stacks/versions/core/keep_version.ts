@@ -1,4 +1,7 @@
-/** Adds a version to a stack's history, and removes what no rollback can need any more. */
+/**
+ * Adds a version to a stack's history within its limits of size, and removes what no rollback can
+ * need any more.
+ */
 import type { Transaction } from "@/src/core/store/transaction.ts";
 import { timeText } from "@/src/model/meta.ts";
 import type { View } from "@/src/model/view.ts";
@@ -13,6 +16,15 @@ import { hasRun, historyOf, type StackHistoryEntry } from "./history.ts";
 import { runsTheSame } from "./same_versions.ts";
 import { sameValue } from "@/src/core/dispatcher/assignments.ts";
 import { removeOldPacked } from "./packed_secrets.ts";
+import { withoutMiddle } from "@/src/base/without_middle.ts";
+import { MAX_OUTPUT_CHARS } from "@/src/core/stack/build/build_log.ts";
+
+const MAX_WARNINGS = 100;
+export const MAX_SENTENCE_CHARS = 2_000;
+/** The room for a version in its entry of the Raft log, which has 1.5 MiB. */
+export const MAX_VERSION_BYTES = 1400 * 1024;
+/** By default, the build output is shortened until the whole version has at most this size. */
+const ROOM_WITH_OUTPUT = 700 * 1024;
 
 export type NewVersion =
   & Source
@@ -130,3 +142,22 @@ function partsOf(view: View, names: readonly string[], { Folder }: Source): Part
   for (const name of packedNames) addFile("secret", name, view.byName("secret", name)?.ID);
   return { Services, Files: [...filesById.values()] };
 }
+
+/** The version within its limits. The output is shortened until it fits beside the files. */
+export function bounded<T extends NewVersion>(version: T, room = ROOM_WITH_OUTPUT): T {
+  const cut = (text: string) => withoutMiddle(text, MAX_SENTENCE_CHARS);
+  let Output = withoutMiddle(version.Output, MAX_OUTPUT_CHARS);
+  while (Output !== "" && bytesOf({ ...version, Output }) > room) {
+    Output = withoutMiddle(Output, Output.length / 2);
+  }
+  const Warnings = [...new Set(version.Warnings)].slice(0, MAX_WARNINGS).map(cut);
+  return {
+    ...version,
+    Warnings,
+    Output,
+    ...(version.Aborted && { Aborted: cut(version.Aborted) }),
+  };
+}
+
+export const bytesOf = (value: unknown): number =>
+  new TextEncoder().encode(JSON.stringify(value)).length;

@@ -16,7 +16,7 @@ import { hasRun, historyOf } from "./history.ts";
 import { newHistoryConfig } from "./history_config.ts";
 import { isOldVersion, oldProjects, oldVersion, oldVersions } from "./migration_source.ts";
 import { usedSecrets } from "./packed_secrets.ts";
-import { bounded, bytesOf, MAX_VERSION_BYTES } from "./version_limits.ts";
+import { bounded, bytesOf, MAX_VERSION_BYTES } from "./keep_version.ts";
 
 export const versionsMigration: Migration = { to: 8, table: "config", convert: convertOldest };
 

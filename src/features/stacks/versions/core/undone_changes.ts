@@ -4,8 +4,12 @@ import type { StackPlan } from "@/src/core/stack/plan/plan.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Version } from "../../records/model/stack.ts";
 import { servicesOf } from "../../records/core/stack_services.ts";
-import { onlyOmitsProtection } from "./omitted_protection.ts";
 import { type FieldChange, type FileEdits, isDirect, WHOLE_SERVICE } from "./edits.ts";
+import { withoutAllow } from "@/src/model/domains/replayed_spec.ts";
+import { DOMAIN_LABEL, LOGINS_LABEL } from "@/src/model/domains/service_domains.ts";
+import { ownLabel } from "@/src/model/labels/own_labels.ts";
+import { EVERYBODY } from "@/src/model/networks/address_lists.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 
 /**
  * One warning for each change made elsewhere that a deployment undoes. Any deployment can undo a
@@ -53,3 +57,25 @@ function undoWarning(view: View, service: string, { Field, Author, Version }: Fi
   const where = Version ? ` in version ${Version}` : "";
   return `service ${service}: ${Author} has ${action}${where}, and this deployment undoes that`;
 }
+
+/**
+ * Whether the change of `field` from `current` to `next` only leaves out a login or an `allow=`.
+ * That undoes no edit, because these stay.
+ */
+function onlyOmitsProtection(
+  field: string,
+  current: ServiceSpec,
+  next: ServiceSpec,
+): boolean {
+  if (field.endsWith(LOGINS_LABEL)) return ownLabel(next.Labels, LOGINS_LABEL) === undefined;
+  if (!field.endsWith(DOMAIN_LABEL)) return false;
+  const before = entriesOf(current);
+  const after = entriesOf(next);
+  const isKept = (entry: string): boolean =>
+    after.includes(entry) ||
+    !entry.includes(`allow=${EVERYBODY}`) && after.includes(withoutAllow(entry));
+  return before.length === after.length && before.every(isKept);
+}
+
+const entriesOf = ({ Labels }: ServiceSpec): string[] =>
+  ownLabel(Labels, DOMAIN_LABEL)?.split(/\s+/).filter(Boolean) ?? [];

@@ -6,7 +6,7 @@
 import type { ToldPlace } from "@/src/model/data/data_records.ts";
 import { isInside } from "@/src/model/data/task_data.ts";
 import type { DataFlaw, DataTraits, NodeData } from "@/src/model/data/volume.ts";
-import { goneMounts } from "./gone_mounts.ts";
+import { goneMounts } from "./folder_record.ts";
 import { type Inspection, isKnown, type Seen } from "./seen_data.ts";
 
 export interface Flaw {

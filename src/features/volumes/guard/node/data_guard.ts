@@ -3,10 +3,10 @@ import { FleetError, messageOf } from "@/src/base/errors.ts";
 import {
   type Controller,
   type Executor,
+  HeldError,
   InterruptedError,
   TemporaryError,
 } from "@/src/core/task/controller.ts";
-import { HeldError } from "@/src/core/task/held_error.ts";
 import type { DataRecord } from "@/src/model/data/data_records.ts";
 import type { Assignments } from "@/src/model/calls/session.ts";
 import type { Task } from "@/src/model/tasks/task.ts";

@@ -13,7 +13,7 @@ import type { Assignments } from "@/src/model/calls/session.ts";
 import { isInside } from "@/src/model/data/task_data.ts";
 import type { NodeData } from "@/src/model/data/volume.ts";
 import { type Flaw, flawOf } from "../core/data_check.ts";
-import { goneMounts } from "../core/gone_mounts.ts";
+import { type FolderRecord, goneMounts } from "../core/folder_record.ts";
 import {
   type Inspection,
   isKnown,
@@ -23,7 +23,6 @@ import {
   seenAfterFlaw,
   seenOf,
 } from "../core/seen_data.ts";
-import type { FolderRecord } from "../core/folder_record.ts";
 import type { Blank } from "@/src/model/data/blank_data.ts";
 
 const MAX_REMOTE = 1_000;

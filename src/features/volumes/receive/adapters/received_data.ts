@@ -9,7 +9,12 @@ import { Stores } from "./incoming_stores.ts";
 import type { EngineVolumes } from "../../inventory/adapters/engine_volumes.ts";
 import { exists } from "../../disks/adapters/folders.ts";
 import { EarlySeparation } from "../../copies/adapters/early_separation.ts";
-import { copyState } from "../../copies/adapters/copy_state.ts";
+import {
+  copyState,
+  lossesOf,
+  removeCopy,
+  setCopyAside,
+} from "../../copies/adapters/kept_copies.ts";
 import {
   type ArrivingPart,
   type CopyStates,
@@ -18,7 +23,6 @@ import {
 } from "../../jobs/data_calls.model.ts";
 import { amendNote, listAside, movedNote } from "../../set_aside/adapters/entries.ts";
 import { judgePresentData } from "./present_data.ts";
-import { lossesOf, removeCopy, setCopyAside } from "../../copies/adapters/kept_copies.ts";
 import type { LocalData } from "../../inventory/adapters/local_data.ts";
 import { readNote } from "../../disks/adapters/own_folder.ts";
 import { marker, ownOf, type Store } from "./receive_requests.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { largePieces } from "./large_pieces.ts";
+import { largePieces } from "./pieces.ts";
 
 async function* source(texts: string[], failure?: Error) {
   for (const text of texts) yield new TextEncoder().encode(text);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type { NetworkAssignment } from "../../../model/calls/session.ts";
-import { hidingNames } from "./hiding_names.ts";
+import { hidingNames } from "./engine_names.ts";
 
 const NETWORKS = ["ingress", "shop", "blog", "proxy"];
 type Row = readonly [service: string, node: string, networks: string, via?: string | undefined];

@@ -1,3 +1,5 @@
+/** The values that a template reads, and how it prints them. */
+
 /**
  * An object with a fixed set of fields, such as a table row. A template that uses any other field
  * fails with an error that lists the valid fields. (On a plain object, by contrast, a missing field
@@ -26,4 +28,22 @@ export class TemplateMap {
   toJSON(): Readonly<Record<string, string>> {
     return this.values;
   }
+}
+
+/**
+ * A JSON value as Go prints it with `%v`: `[a b]`, `map[k:v]`, `<nil>` for null. Undefined is
+ * printed as `<no value>`.
+ */
+export function goText(value: unknown): string {
+  if (value === undefined) return "<no value>";
+  if (value === null) return "<nil>";
+  if (Array.isArray(value)) return `[${value.map(goText).join(" ")}]`;
+  if (typeof value === "object") {
+    const entries = Object.entries(
+      value instanceof TemplateRow || value instanceof TemplateMap ? value.toJSON() : value,
+    );
+    entries.sort(([a], [b]) => a < b ? -1 : 1);
+    return `map[${entries.map(([key, item]) => `${key}:${goText(item)}`).join(" ")}]`;
+  }
+  return String(value);
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { Task } from "../../model/tasks/task.ts";
 import type { EngineApi } from "./engine.ts";
 import { LABEL } from "./labels.ts";
-import { freeName } from "./taken_name.ts";
+import { freeName } from "./container_prepare.ts";
 
 Deno.test("a task's name is taken only from its own copies, and one that has run is kept", async () => {
   const task = { ID: "t1" } as Task;

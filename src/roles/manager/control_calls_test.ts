@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { controlContext } from "@/tests/support/control_context.ts";
-import { performAsUser } from "./audited_calls.ts";
+import { performAsUser } from "./control_calls.ts";
 
 Deno.test("the audit log names changes that a person has no right to", async () => {
   const context = controlContext();
