@@ -18,6 +18,7 @@ const BENCHES: Readonly<Record<string, () => Promise<{ run(): Promise<void> }>>>
   crash: () => import("@/tests/bench/crash.ts"),
   pulls: () => import("@/tests/bench/pulls.ts"),
   "safe-update": () => import("@/tests/bench/safe_update.ts"),
+  clone: () => import("@/tests/bench/clone.ts"),
   cli: () => import("@/tests/bench/cli.ts"),
   lab: () => import("@/tests/bench/lab.ts"),
   idle: () => import("@/tests/bench/idle.ts"),
@@ -67,6 +68,7 @@ if (!load) {
 await setup("tests", "benchmarks");
 // Each benchmark gets the engine that docs/performance.md names for its figures.
 const ON_NEWEST_ENGINE = [
+  "clone",
   "daily",
   "deploy",
   "failover",
