@@ -113,12 +113,14 @@ function revive(
       .map(({ Name = "" }) => ({ Name, Changed: true }))
       .filter(({ Name }) => !others.includes(Name));
     // A clone's first version brings back no earlier one, and its folder has that version's files.
-    const isClone = cloneOf(tx, name) !== undefined;
-    const edits = isClone ? {} : imageEdits(tx, name, specs);
+    const clone = cloneOf(tx, name);
+    const edits = clone ? {} : imageEdits(tx, name, specs);
     const originals = originalsOf(revival);
     const order = { name, author, services, others, writes, data, edits, originals, version };
-    const cause = isClone ? {} : { cause: "restore" } as const;
-    number = perform(context, "stack.deploy", { ...order, ...cause }).number;
+    const cause = clone ? {} : { cause: "restore" } as const;
+    // A person's clone has the goal of a plain `fleet up`. Restores and proofs must be stable.
+    const goal = clone && !clone.IsProof ? { job: { Goal: "healthy" } } as const : {};
+    number = perform(context, "stack.deploy", { ...order, ...cause, ...goal }).number;
   } else {
     perform(context, "stack.write", { name, writes });
   }
