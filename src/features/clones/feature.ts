@@ -16,9 +16,9 @@ import { proofRoutes } from "./proofs/proof.routes.ts";
 import { proofCalls } from "./proofs/proof_calls.wiring.ts";
 import { Leftover } from "./records/model/leftover.ts";
 import { deleteLeftovers } from "./removal/delete_leftovers.leader.ts";
-import { dropUnfinishedClones, endCloneJob } from "./removal/remove_clone.core.ts";
+import { endCloneJob, forgetRemovals } from "./removal/remove_clone.core.ts";
 
-export const clones: Feature<OwnClones & Pick<Host, "engine">> = {
+export const clones: Feature<OwnClones & Pick<Host, "engine" | "tasks">> = {
   name: "clones",
   tables: { leftover: Leftover },
   methods,
@@ -28,18 +28,19 @@ export const clones: Feature<OwnClones & Pick<Host, "engine">> = {
   problems: proofProblems,
   // A proof reports the failure of its clone as its own result.
   silentStacks: proofClones,
-  afterRestore: dropUnfinishedClones,
+  afterRestore: forgetRemovals,
   settle: refuseUnfinishedClone,
   // The job shares the table and the runner of backups, so no keep rule removes what it reads.
   dataJobKinds: { clone: cloneJob, proof: proofJob },
   dataJobEnds: { clone: endCloneJob, proof: endProofJob },
-  open: ({ engine }, ownOf) => ({
+  open: ({ engine, tasks }, ownOf) => ({
     engine,
+    tasks,
     volumes: ownOf(volumes).volumes,
     guard: ownOf(volumes).guard,
     moments: ownOf(backups).moments,
   }),
-  nodeCalls: (own) => ({ ...cloneCalls(own), ...proofCalls(own.engine, own.volumes.data) }),
+  nodeCalls: (own) => ({ ...cloneCalls(own), ...proofCalls(own, own.volumes.data) }),
   readerJobs: {
     readSqlite: async (path) => (await import("./proofs/adapters/read_sqlite.ts")).readSqlite(path),
   },

@@ -5,9 +5,16 @@ import { storedStack } from "@/src/features/stacks/versions/model/stack_lookups.
 import { servicesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import { commonMounts, isInside } from "@/src/model/data/task_data.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
-import { type Clone, folderOfClone, ownDataName } from "@/src/model/stacks/clone.ts";
+import { type Clone, cloneOf, folderOfClone, ownDataName } from "@/src/model/stacks/clone.ts";
 import type { View } from "@/src/model/view.ts";
 import { isBeingRemoved } from "./model/leftover.ts";
+
+/** @throws FleetError not-found */
+export function findClone(view: View, name: string): Clone {
+  const clone = cloneOf(view, name);
+  if (!clone) throw new FleetError("not-found", `${name} is no clone: see fleet status`);
+  return clone;
+}
 
 export const isOwnName = (clone: Clone, name: string): boolean => ownDataName(clone, name) === name;
 

@@ -15,14 +15,14 @@ import {
   removeAllServices,
   removeFilesAndNetworks,
 } from "@/src/features/stacks/down/discard_stack.core.ts";
-import { stackNames, storedStack } from "@/src/features/stacks/versions/model/stack_lookups.ts";
+import { storedStack } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import { othersMounting, servicesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import { busyWith } from "@/src/model/job.ts";
 import { timeText } from "@/src/model/meta.ts";
-import { type Clone, cloneOf, ownDataName } from "@/src/model/stacks/clone.ts";
+import { type Clone, ownDataName } from "@/src/model/stacks/clone.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
-import { isOwnName, ownNames } from "../records/clone_names.core.ts";
+import { findClone, isOwnName, ownNames } from "../records/clone_names.core.ts";
 import type { ClonePart } from "../records/model/clone_draft.ts";
 import { isBeingRemoved } from "../records/model/leftover.ts";
 
@@ -60,16 +60,12 @@ export function endCloneJob(context: ControlContext, job: StackJob, problem?: st
   removeClone(context, job.Stack, { parts: job.Parts, problem });
 }
 
-/** A cluster that has come from a backup has dropped its jobs, and with them their nodes. */
-export function dropUnfinishedClones(tx: Transaction): void {
-  for (const name of stackNames(tx)) {
-    const clone = cloneOf(tx, name);
-    if (!clone || storedStack(tx, name)!.Current || tx.get("leftover", name)) continue;
-    // The clone of an app that Docker's client has deployed runs without a version.
-    if (servicesOf(tx, name).length > 0) continue;
-    const NodeIDs = Array.from(tx.all("node"), ({ ID }) => ID).sort();
-    tx.create("leftover", { ID: name, Of: clone.Of, Names: dataOf(tx, clone, []).names, NodeIDs });
-  }
+/**
+ * A cluster that has come from a backup deletes no clone's data by itself. A clone that was being
+ * made or removed at that backup can have been finished or made anew since, and used.
+ */
+export function forgetRemovals(tx: Transaction): void {
+  for (const { ID } of [...tx.all("leftover")]) tx.remove("leftover", ID);
 }
 
 /** Does nothing if the clone is being removed already. */
@@ -86,13 +82,6 @@ export function removeClone(context: ControlContext, name: string, cause: Cause 
     NodeIDs: nodeIds,
     ...(cause.problem !== undefined && { Problem: cause.problem }),
   });
-}
-
-/** @throws FleetError not-found */
-function findClone(view: View, name: string): Clone {
-  const clone = cloneOf(view, name);
-  if (!clone) throw new FleetError("not-found", `${name} is no clone: see fleet status`);
-  return clone;
 }
 
 /** All data that the clone has or had, and the nodes that may have some of it. */
@@ -114,7 +103,10 @@ function dataOf(view: View, clone: Clone, parts: readonly ClonePart[]) {
     ...names.flatMap((name) => view.get("volume", name)?.Places ?? []),
     ...services.flatMap(({ ID }) => [...view.tasksOfService(ID)]),
   ].flatMap(({ NodeID }) => NodeID ?? []);
-  return { names, nodeIds: [...new Set(nodeIds)].sort() };
+  // A restored cluster has dropped the job that knew the nodes of an unfinished clone.
+  const isAnywhere = nodeIds.length === 0 && clone.Copied.length > 0;
+  const asked = isAnywhere ? Array.from(view.all("node"), ({ ID }) => ID) : nodeIds;
+  return { names, nodeIds: [...new Set(asked)].sort() };
 }
 
 export interface DeletedCall {
