@@ -20,12 +20,12 @@ export function repositoryAccess(view: View): RepositoryAccess {
 
 /** Returns the ready nodes that can use the backup repository. Those that take work come first. */
 export function nodesForBackups(view: View): Node[] {
-  return [...view.all("node")].filter(canRunRestic)
+  return [...view.all("node")].filter((node) => node.Status.State === "ready" && hasRestic(node))
     .sort((a, b) => Number(takesWork(b)) - Number(takesWork(a)) || (a.ID < b.ID ? -1 : 1));
 }
 
-function canRunRestic(node: Node): boolean {
+/** By the node's last description, whatever its state is. */
+export function hasRestic(node: Node): boolean {
   const support = node.Description?.Volumes;
-  return node.Status.State === "ready" && support !== undefined &&
-    support.BackupProblem === undefined;
+  return support !== undefined && support.BackupProblem === undefined;
 }

@@ -3,12 +3,13 @@
  * each function asks the nodes that have it.
  */
 import { nodeLink } from "@/src/api/node_answer.ts";
+import { next } from "@/src/api/routes/next.ts";
 import { factsOf, FleetError, messageOf } from "@/src/base/errors.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import type { AnswerOf, ArgsOf, NodeCall } from "@/src/model/calls/node_call.ts";
 import { boundVolumes } from "@/src/features/volumes/inventory/core/aliases.ts";
-import { nodesForBackups } from "../core/repository_access.ts";
-import { nodeName } from "@/src/model/nodes/node.ts";
+import { hasRestic, nodesForBackups } from "../core/repository_access.ts";
+import { isAwaited, nodeName } from "@/src/model/nodes/node.ts";
 import { dataTitle, isDataName } from "@/src/model/data/task_data.ts";
 import { clusterOf } from "@/src/model/view.ts";
 import { BACKUP_CALLS } from "../model/backup_calls.ts";
@@ -32,22 +33,29 @@ import { nameToList, withFolderNames } from "../../records/model/old_records.ts"
 const SILENCE_MS = 120_000;
 
 /**
- * The ready nodes that have restic.
+ * The ready nodes that have restic. Under a new leader, or after a lost session, a node is unknown
+ * until its agent reports again. So this waits some seconds if only such nodes have restic.
  * @throws FleetError unavailable if there is none
  */
 export async function repositoryNodes(
   backend: Backend,
+  signal: AbortSignal = new AbortController().signal,
 ): Promise<{ id: string; name: string }[]> {
-  const { value } = await backend.read((view) =>
-    nodesForBackups(view).map((node) => ({
-      id: node.ID,
-      name: nodeName(node),
-    }))
-  );
-  if (value.length > 0) return value;
+  const { ready, installed } = await next(backend, {
+    read: (view) => ({
+      ready: nodesForBackups(view),
+      installed: [...view.all("node")].filter(hasRestic),
+    }),
+    isNew: ({ ready, installed }) => ready.length > 0 || !installed.some(isAwaited),
+    matters: ({ table, object }) =>
+      table === "node" && object.Status.State === "ready" && hasRestic(object),
+  }, signal);
+  if (ready.length > 0) return ready.map((node) => ({ id: node.ID, name: nodeName(node) }));
   throw new FleetError(
     "unavailable",
-    "no ready node has restic: see fleet node ls, or install the package restic",
+    installed.length > 0
+      ? "no node with restic is ready: see fleet node ls"
+      : "no node has restic: install the package restic",
   );
 }
 
@@ -120,7 +128,7 @@ export async function askAnyNode<C extends NodeCall>(
   const request = { ...args, access: accessOf(repository, cluster) } as ArgsOf<C>;
   const watched: C = { ...call, silenceMs: SILENCE_MS };
   const problems: string[] = [];
-  for (const { id: nodeId, name } of await repositoryNodes(backend)) {
+  for (const { id: nodeId, name } of await repositoryNodes(backend, signal)) {
     try {
       return await callNode(nodeLink(backend), nodeId, watched, request, { signal });
     } catch (error) {
