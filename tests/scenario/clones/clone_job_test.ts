@@ -1,5 +1,6 @@
 /** The plan, the job and the removal of a clone, on three fake nodes. */
 import assert from "node:assert/strict";
+import { controlFeatures } from "@/src/core/control/feature.ts";
 import type { CloneAnswer, CloneStatus } from "@/src/features/clones/records/model/clone_api.ts";
 import type { Person } from "@/src/model/access/person.ts";
 import { timeText } from "@/src/model/meta.ts";
@@ -113,7 +114,7 @@ Deno.test("a clone goes to a node with memory and room, or is refused before any
   world.usedMemory.set("h3", MEMORY_BYTES);
   await assert.rejects(
     clone(world),
-    /no machine can take trial; h2: the clone needs 64 MiB of memory.*h1: the disk is full; h3: /,
+    /no machine can take trial; h2: the clone needs 64 MiB of memory[^;]* \(likewise h3\); h1: the disk is full$/,
   );
   assert.deepEqual(objectsWith(world, "trial"), []);
   assert.ok(!world.seen.some((call) => /clone-copy|data-offer/.test(call)));
@@ -208,4 +209,50 @@ Deno.test("a removed clone leaves nothing, also on a node that returns later", a
   assert.deepEqual(objectsWith(world, "trial"), []);
   assert.deepEqual([...world.store.all("leftover")], []);
   assert.deepEqual(ofOriginal(world), before);
+});
+
+Deno.test("a restored cluster deletes an unfinished or removed clone only on request", async () => {
+  const states = {
+    unfinished: (world: World) => {
+      world.hold("h3 replace");
+      return clone(world);
+    },
+    "being removed": async (world: World) => {
+      await clone(world);
+      world.stopLeading();
+      await remove(world);
+    },
+  };
+  for (const [state, reach] of Object.entries(states)) {
+    using world = await stackDataWorld();
+    await reach(world);
+    world.stopLeading();
+    world.write((tx) => controlFeatures(tx).forEach((feature) => feature.afterRestore?.(tx)));
+    world.endDeployments();
+    world.seen.length = 0;
+    const deletions = () => world.seen.filter((call) => call.endsWith("clone-delete"));
+    await world.lead();
+    await world.clock.advance(60_000);
+    assert.deepEqual(deletions(), [], state);
+
+    await remove(world);
+    assert.ok(["h2", "h3"].every((node) => deletions().includes(`${node} clone-delete`)), state);
+    assert.deepEqual(objectsWith(world, "trial"), [], state);
+  }
+});
+
+Deno.test("the clone of a backup waits for nodes that a new leader has not heard yet", async () => {
+  using world = await stackDataWorld();
+  await world.ask(`${SHOP}/backup`, {});
+  const setAll = (State: "unknown" | "ready" | "down") =>
+    ["node1", "node2", "node3"].forEach((id) => world.change(id, () => ({ Status: { State } })));
+  const ofBackup = () => clone(world, { Backup: world.backups[0]!.ID, DryRun: true });
+  setAll("unknown");
+  const planned = ofBackup();
+  await world.clock.advance(1_000);
+  setAll("ready");
+  assert.equal((await planned).Name, "trial");
+
+  setAll("down");
+  await assert.rejects(ofBackup(), /no node with restic is ready: see fleet node ls$/);
 });

@@ -37,6 +37,13 @@ interface Choice {
   readonly memoryBytes: number;
 }
 
+/** Why a node cannot take a group. */
+interface Refusal {
+  readonly node: string;
+  readonly reason: string;
+  readonly obstacle: CloneObstacle | undefined;
+}
+
 /** @throws FleetError conflict with the fact `cannotClone`, or if the clone's names are taken */
 export async function chooseNodes(
   link: NodeLink,
@@ -56,8 +63,7 @@ async function chooseNode(
 ): Promise<Choice> {
   const { link, draft, signal } = search;
   const memoryBytes = await memoryNeeded(search, group);
-  const reasons: string[] = [];
-  let obstacle: CloneObstacle | undefined;
+  const refusals: Refusal[] = [];
   for (const node of group.candidates) {
     const choice = { nodeId: node.id, parts: group.parts, memoryBytes };
     const together = [...earlier.filter(({ nodeId }) => nodeId === node.id), choice];
@@ -65,16 +71,26 @@ async function chooseNode(
       await checkNode(search, node, together);
     } catch (error) {
       signal.throwIfAborted();
-      reasons.push(`${node.name}: ${messageOf(error)}`);
-      obstacle ??= factsOf(error)?.cannotClone;
+      const obstacle = factsOf(error)?.cannotClone;
+      refusals.push({ node: node.name, reason: messageOf(error), obstacle });
       continue;
     }
     const names = { clone: draft.clone.Name, names: draft.names };
     await callNode(link, node.id, CLONE_CALLS["clone-free"], names, { signal });
     return choice;
   }
-  const sentence = `no machine can take ${draft.clone.Name}; ${reasons.join("; ")}`;
+  const sentence = `no machine can take ${draft.clone.Name}; ${reasonsText(refusals)}`;
+  const obstacle = refusals.find((refusal) => refusal.obstacle)?.obstacle;
   throw obstacle ? cannotClone(obstacle, sentence) : new FleetError("conflict", sentence);
+}
+
+/** Gives each kind of reason once, with the figures of the first node that has it. */
+function reasonsText(refusals: readonly Refusal[]): string {
+  const kinds = Map.groupBy(refusals, ({ obstacle, reason }) => obstacle ?? reason);
+  return [...kinds.values()].map(([first, ...others]) => {
+    const names = others.map(({ node }) => node).join(", ");
+    return `${first!.node}: ${first!.reason}${names && ` (likewise ${names})`}`;
+  }).join("; ");
 }
 
 /** What the original uses now. A node that does not answer adds nothing. */
