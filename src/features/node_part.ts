@@ -1,4 +1,5 @@
 import type { RecordKeys } from "../adapters/crypto/record_keys.ts";
+import type { NameThread } from "../adapters/dns/name_thread.ts";
 import type { Engine } from "../adapters/docker/engine.ts";
 import type { DockerExecutor, DockerExecutorOptions } from "../adapters/docker/executor.ts";
 import type { TaskFolders } from "../adapters/docker/task_files.ts";
@@ -28,7 +29,8 @@ import type { FeatureParts } from "../api/routes/parts.ts";
 export type RunningTasks =
   & Pick<Agent, "worker" | "waitingTasks" | "contact">
   & Pick<DockerExecutor, "fetchImage" | "describe">
-  & Required<Pick<AgentNetworks, "applied">>;
+  & Required<Pick<AgentNetworks, "applied">>
+  & Pick<NameThread, "refusedNames">;
 
 /** The part of the agent's machine that features use. */
 export interface HostEnvironment {

@@ -277,6 +277,7 @@ function runningTasks(agent: Agent, { networks, containers }: Adapters): Running
     waitingTasks: () => agent.waitingTasks(),
     contact: () => agent.contact(),
     applied: (signal) => networks.sync.applied(signal),
+    refusedNames: networks.refusedNames,
     // The managers must learn what the caller learns.
     describe: (signal) => (agent.describeAgain(), executor.describe(signal)),
     fetchImage: (...args) => executor.fetchImage(...args),

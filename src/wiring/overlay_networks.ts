@@ -113,6 +113,7 @@ export function overlayNetworks(
   };
   return {
     sync,
+    refusedNames: (service: string) => names.refusedNames(service),
     facts: () => ({ networks: sync.state(), dns: { ...names.stats } }),
     /**
      * Checks this machine's support for overlay networks without using a cached result. Used when a

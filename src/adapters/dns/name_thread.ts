@@ -44,6 +44,8 @@ export class NameThread {
   /** One table is on its way at a time. Of those that come meanwhile, only the newest is built. */
   #isTableOnItsWay = false;
   #listening: PromiseWithResolvers<readonly ListenFailure[]> | undefined;
+  /** The callers of `refusedNames`, in the order in which the thread answers them. */
+  readonly #awaitingRefused: ((names: readonly string[]) => void)[] = [];
   #isClosed = false;
 
   constructor(options: NameThreadOptions) {
@@ -74,6 +76,13 @@ export class NameThread {
     this.#listening = Promise.withResolvers();
     this.#send({ kind: "listen", addresses, asksHostsInside });
     return await this.#listening.promise;
+  }
+
+  /** The outside names that a service on internal networks has asked for on this node. */
+  refusedNames(service: string): Promise<readonly string[]> {
+    if (!this.#worker) return Promise.resolve([]);
+    this.#send({ kind: "list refused", service });
+    return new Promise((resolve) => this.#awaitingRefused.push(resolve));
   }
 
   async close(): Promise<void> {
@@ -110,6 +119,7 @@ export class NameThread {
   #stop(): void {
     this.#worker?.terminate();
     this.#worker = undefined;
+    for (const resolve of this.#awaitingRefused.splice(0)) resolve([]);
     this.#isTableSent = this.#isTableOnItsWay = false;
   }
 
@@ -122,6 +132,8 @@ export class NameThread {
       case "table taken":
         this.#isTableOnItsWay = false;
         return this.#sendTable();
+      case "refused":
+        return this.#awaitingRefused.shift()?.(message.names);
       case "listens":
         return this.#listening?.resolve(message.failures);
     }

@@ -11,6 +11,7 @@ import {
 } from "../../core/network/names/upstreams.ts";
 import { NAME_SOCKET_PORT } from "../../model/networks/network.ts";
 import { Forwarder, type ForwarderOptions } from "./forwarder.ts";
+import { RefusedNames } from "./refused_names.ts";
 import {
   count,
   type Counts,
@@ -55,6 +56,7 @@ export interface DnsServerOptions {
  * depends on which container asks. All other queries are forwarded (`upstreams.ts`).
  */
 export class DnsServer {
+  readonly refused = new RefusedNames();
   #table: () => NameTable = () => ({ networks: [] });
   /** Rebuilt lazily from the table, at the first query after a change. */
   #index: NameIndex | undefined;
@@ -218,6 +220,9 @@ export class DnsServer {
       count(this.#counts, "answered");
       return encodeAnswer(query, "NXDOMAIN", [], 0);
     }
+    const isRefused = found.kind === "absent" && query.type !== "PTR";
+    const service = isRefused ? index.confinedService(asker) : undefined;
+    if (service) this.refused.add(service, query.name);
     count(this.#counts, "answered");
     const limit = transport === "udp" ? query.udpSize : Infinity;
     return encodeFound(query, found, limit, this.options.random);

@@ -33,6 +33,8 @@ self.onmessage = async ({ data }: MessageEvent<ToThread>) => {
     case "table":
       server.setTable(() => data.table);
       return reply({ kind: "table taken" });
+    case "list refused":
+      return reply({ kind: "refused", names: server.refused.of(data.service) });
     case "listen":
       resolvers.asksHostsInside = data.asksHostsInside;
       return reply({ kind: "listens", failures: await server.listenOn(data.addresses) });

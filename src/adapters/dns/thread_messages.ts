@@ -45,6 +45,7 @@ export interface ListenFailure {
 export type ToThread =
   | { readonly kind: "start"; readonly counts: Counts }
   | { readonly kind: "table"; readonly table: NameTable }
+  | { readonly kind: "list refused"; readonly service: string }
   | {
     readonly kind: "listen";
     readonly addresses: readonly string[];
@@ -53,4 +54,5 @@ export type ToThread =
 
 export type FromThread =
   | { readonly kind: "table taken" }
+  | { readonly kind: "refused"; readonly names: readonly string[] }
   | { readonly kind: "listens"; readonly failures: readonly ListenFailure[] };

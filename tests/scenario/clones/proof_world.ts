@@ -111,6 +111,7 @@ export async function proofWorld() {
   };
   answers.set("image-origin", () => "served");
   answers.set("update-log", () => "starting\ncannot read the key");
+  answers.set("proof-refused-names", () => []);
   answers.set("proof-survey", (request) => ({
     name: (request as { name: string }).name,
     hasContent: true,

@@ -176,6 +176,14 @@ const FINDINGS: Readonly<Record<string, [(world: World) => unknown, string, RegE
     "unprovable",
     /app needs the internet/,
   ],
+  "a need of the internet that the log does not show": [
+    (world) => {
+      world.crashing = "app";
+      world.answers.set("proof-refused-names", () => ["api.example.com"]);
+    },
+    "unprovable",
+    /app needs the internet/,
+  ],
   "a need of an address in the local network": [
     (world) => {
       world.crashing = "app";

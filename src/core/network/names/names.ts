@@ -149,6 +149,7 @@ interface SharedIndex extends NetworkIndex {
 }
 
 interface Asker {
+  readonly service: string | undefined;
   /** The names of its own stack. */
   readonly own: readonly NetworkIndex[];
   /** Whether its networks have names of a stack, and names that are not that stack's. */
@@ -191,6 +192,7 @@ export class NameIndex {
         ];
         for (const address of endpoint.addresses) {
           this.#askers.set(address, {
+            service: endpoint.service,
             networks,
             own: stack ? ofStack(networks, stack) : [],
             meetsOthers: networks.some(({ byStack, byName }) =>
@@ -223,6 +225,12 @@ export class NameIndex {
     // the name to outside servers.
     if (!isQualified(name) && find(this.#networks, name)) return { kind: "absent" };
     return this.#forward(asker);
+  }
+
+  /** The service of the task at this address, if that task is on internal networks only. */
+  confinedService(asker: string): string | undefined {
+    const who = this.#askers.get(asker);
+    return who?.confined ? who.service : undefined;
   }
 
   /**

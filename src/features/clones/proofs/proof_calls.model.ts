@@ -49,6 +49,8 @@ export const PROOF_CALLS = callTable({
     args: obj({ container: str }),
     answer: maybe(ServerReport),
   },
+  /** The names outside the clone that the service's tasks have asked for. */
+  "proof-refused-names": { timeoutMs: 10_000, args: obj({ service: str }), answer: list(str) },
   /** Runs the owner's check in the container's shell. Answers with nothing if it passes. */
   "proof-command": {
     isPacked: true,

@@ -1,11 +1,12 @@
 /** A node's handlers for the leader's calls during a proof (`proof_calls.model.ts`). */
-import { type EngineApi, EngineError } from "@/src/adapters/docker/engine.ts";
+import { EngineError } from "@/src/adapters/docker/engine.ts";
 import { failureOf } from "@/src/adapters/docker/run_in_container.ts";
 import { Reader } from "@/src/adapters/reader/reader.ts";
 import { messageOf } from "@/src/base/errors.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import { type NodeCalls, serveCalls } from "@/src/roles/exchange/node_calls.ts";
 import { readerCommand, type ReaderJobs } from "@/src/wiring/file_reader.ts";
+import type { Host } from "@/src/features/node_part.ts";
 import type { LocalData } from "@/src/features/volumes/inventory/adapters/local_data.ts";
 import type { readSqlite } from "./adapters/read_sqlite.ts";
 import { readServer } from "./adapters/read_server.ts";
@@ -21,7 +22,10 @@ declare module "@/src/wiring/file_reader.ts" {
 /** A database takes far longer than a compose file, so it gets a process of its own. */
 const SQLITE_LIMITS = { memoryMib: 512, cpuSeconds: 1_800, timeoutMs: 3_600_000, idleMs: 1_000 };
 
-export function proofCalls(engine: EngineApi, data: LocalData): NodeCalls {
+export function proofCalls(
+  { engine, tasks }: Pick<Host, "engine" | "tasks">,
+  data: LocalData,
+): NodeCalls {
   const reader = new Reader<Readonly<ReaderJobs>>(readerCommand(SQLITE_LIMITS));
   const readInChild = (path: string, signal: AbortSignal): Promise<SqliteReport> =>
     reader.run({ name: "proofs", signal }, "readSqlite", path)
@@ -36,6 +40,7 @@ export function proofCalls(engine: EngineApi, data: LocalData): NodeCalls {
     },
     "proof-server": ({ container }, { signal }) =>
       readServer(engine, container, signal).catch((error) => ifEnded(error, undefined)),
+    "proof-refused-names": async ({ service }) => await tasks()?.refusedNames(service) ?? [],
     "proof-command": ({ container, line, user }, { signal }) =>
       failureOf(engine, container, { command: ["sh", "-c", line], user }, signal).catch((error) =>
         ifEnded(error, { code: 1, output: "the container does not run" })

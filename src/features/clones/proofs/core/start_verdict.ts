@@ -8,6 +8,8 @@ export interface FailedService {
   readonly why: string;
   /** The end of its log, without secret values. */
   readonly log: readonly string[];
+  /** The names that it has asked for, and that the seal has kept from resolving. */
+  readonly refusedNames: readonly string[];
 }
 
 export interface FailedStart {
@@ -38,7 +40,7 @@ export function objectionToStart(start: FailedStart): Objection {
   const killed = start.failures.find(({ why }) => why.includes("out of memory"));
   if (killed) return unprovable(`${killed.service} has run out of memory`);
   const isBySeal = (failure: FailedService) =>
-    !start.hasStartedBefore && reachesOutside(failure.log, start.services);
+    !start.hasStartedBefore && reachesOutside(failure, start.services);
   const failure = start.failures.find((failure) => !isBySeal(failure));
   const { service, why, log } = failure ?? start.failures[0]!;
   const objection = failure
@@ -48,9 +50,16 @@ export function objectionToStart(start: FailedStart): Objection {
   return Log === undefined ? objection : { ...objection, Log };
 }
 
-/** The name of a service that has crashed does not resolve either, so such a line does not count. */
-function reachesOutside(log: readonly string[], services: readonly string[]): boolean {
+/** The name of a service that has crashed does not resolve either, so it does not count. */
+function reachesOutside(
+  { log, refusedNames }: FailedService,
+  services: readonly string[],
+): boolean {
   if (log.some((line) => MISSING_FILE.test(line))) return false;
+  // A resolver can add the host's search domain to a service's name.
+  const isOfService = (name: string) =>
+    services.some((service) => `${name}.`.startsWith(`${service.toLowerCase()}.`));
+  if (refusedNames.some((name) => !isOfService(name))) return true;
   const namesService = (line: string) =>
     line.split(/[^\w.-]+/).some((word) => services.includes(word));
   return log.some((line) => OUT_OF_REACH.test(line) && !namesService(line));

@@ -81,7 +81,7 @@ Deno.test("a database that no service opens is not proven", () => {
 });
 
 function outcomeOf(log: string[], hasStartedBefore = false, why = "exit code 1") {
-  const failures = [{ service: "web", why, log }];
+  const failures = [{ service: "web", why, log, refusedNames: [] }];
   return objectionToStart({ failures, services: ["web", "db"], hasStartedBefore }).Outcome;
 }
 
@@ -92,6 +92,17 @@ Deno.test("only a way out that the seal has closed excuses a failed start", () =
   assert.equal(outcomeOf(['could not translate host name "db" to address']), "failed");
   assert.equal(outcomeOf([outside, "open /keys/app.key: no such file or directory"]), "failed");
   assert.equal(outcomeOf([]), "failed");
+});
+
+Deno.test("a refused name excuses a silent failure, unless it is that of a service", () => {
+  const outcomeAfter = (name: string, log: string[] = [], hasStartedBefore = false) => {
+    const failures = [{ service: "web", why: "exit code 1", log, refusedNames: [name] }];
+    return objectionToStart({ failures, services: ["web", "db"], hasStartedBefore }).Outcome;
+  };
+  assert.equal(outcomeAfter("api.example.com"), "unprovable");
+  assert.equal(outcomeAfter("db.home.lan"), "failed");
+  assert.equal(outcomeAfter("api.example.com", ["app.key: no such file"]), "failed");
+  assert.equal(outcomeAfter("api.example.com", [], true), "failed");
 });
 
 Deno.test("a container that the kernel has killed for memory says nothing about the backup", () => {

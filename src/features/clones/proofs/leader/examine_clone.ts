@@ -111,6 +111,7 @@ export async function failedServices(run: CloneRun): Promise<FailedService[]> {
       service: keyOf(stack, service.Spec.Name),
       why: ((progress && causeOf(progress)) || why).replaceAll(`${stack}_`, ""),
       log: await logOf(run, task),
+      refusedNames: await refusedNamesOf(run, task, service),
     });
   }
   return failures;
@@ -127,6 +128,15 @@ async function logOf(run: CloneRun, task: Task | undefined): Promise<string[]> {
   const log = await callNode(run, task.NodeID, UPDATE_CALLS["update-log"], args, run)
     .catch(() => "");
   return log.split("\n").filter((line) => line !== "");
+}
+
+async function refusedNamesOf(
+  run: CloneRun,
+  task: Task | undefined,
+  { Spec }: Service,
+): Promise<readonly string[]> {
+  if (!task?.NodeID) return [];
+  return await ask(run, task.NodeID, PROOF_CALLS["proof-refused-names"], { service: Spec.Name! });
 }
 
 /** The running tasks of the clone, each with the key of its service. */
