@@ -40,6 +40,8 @@ async function pass(job: JobCase, seconds: number, isOver = () => false): Promis
 async function finalState(job: JobCase, point: string, seconds = MAX_SECONDS): Promise<string> {
   const { store } = job.world;
   await pass(job, seconds, () => openSteps(store).length === 0);
+  // The nodes delete a clone's data after its job.
+  await pass(job, MAX_SECONDS, () => [...store.all("leftover")].every(({ GoneAt }) => GoneAt));
   await pass(job, SETTLE_SECONDS);
   assert.deepEqual(openSteps(store), [], point);
   assert.deepEqual([...store.all("volume")].filter(reservationOf), [], point);
@@ -87,6 +89,11 @@ async function holdAt(job: JobCase, point: string): Promise<PromiseWithResolvers
   return held;
 }
 
+function checkAfterNewLeader(contract: JobContract, state: string, point: string): void {
+  if (contract.interrupted) assert.match(state, contract.interrupted, point);
+  else assert.equal(state, contract.done, point);
+}
+
 const noAnswer = () => new FleetError("unavailable", "no answer");
 
 for (const [name, contract] of Object.entries(JOB_CASES)) {
@@ -102,7 +109,7 @@ for (const [name, contract] of Object.entries(JOB_CASES)) {
         job.world.stopLeading();
         held.reject(noAnswer());
         await job.world.lead();
-        assert.equal(await finalState(job, point), contract.done, point);
+        checkAfterNewLeader(contract, await finalState(job, point), point);
       }
     });
 
@@ -118,7 +125,7 @@ for (const [name, contract] of Object.entries(JOB_CASES)) {
         await world.lead();
         await pass(job, BOOT_SECONDS);
         world.leaderCalls.before = () => undefined;
-        assert.equal(await finalState(job, point), contract.done, point);
+        checkAfterNewLeader(contract, await finalState(job, point), point);
       }
     });
 

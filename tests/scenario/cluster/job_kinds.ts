@@ -3,6 +3,7 @@ import { placeOfSlot } from "@/src/core/data/location/places.ts";
 import type { View } from "@/src/model/view.ts";
 import { timeText } from "@/src/model/meta.ts";
 import type { LeaderCalls } from "../../support/leader_calls.ts";
+import { proofWorld } from "../clones/proof_world.ts";
 import { withShop } from "../updates/update_world.ts";
 import { SHOP, stackDataWorld } from "../volumes/stack_data_world.ts";
 
@@ -29,6 +30,8 @@ export interface JobContract {
   setUp(): Promise<JobCase>;
   /** The state after the job. */
   readonly done: string;
+  /** The state after a new leader or a power cut, if the job may then give up. */
+  readonly interrupted?: RegExp;
   /** The state after a cancellation. A job without it is in no list, and cannot be cancelled. */
   readonly cancelled?: RegExp;
   /** The refusal of the second job. Without it, both jobs must end. */
@@ -137,6 +140,20 @@ function cloneCase(source: (world: DataWorld) => object): JobContract {
   };
 }
 
+async function proofCase(): Promise<JobCase> {
+  const world = await proofWorld();
+  const start = () => world.ask(`${SHOP}/proof`, {});
+  return {
+    world,
+    passSecond: () => world.pass(1),
+    cutPower: () => {},
+    start,
+    startSecond: start,
+    state: () => [world.state().LastProof?.Outcome, ...world.remains()].join(),
+    [Symbol.dispose]: world[Symbol.dispose],
+  };
+}
+
 const OF_DATA = { done: "done", cancelled: /^it was cancelled$/, busy: /runs already: wait/ };
 const BEING_UPDATED = /shop is (being updated|stopped for an update).*fleet stack cancel shop/;
 const NOT_UPDATED = /^(unchanged|undone): version 1 on data of 1 with all rows$/;
@@ -184,6 +201,12 @@ export const JOB_CASES: Readonly<Record<string, JobContract>> = {
   },
   "the clone of an app": cloneCase(() => ({})),
   "the clone of a backup": cloneCase(({ backups }) => ({ Backup: backups[0]!.ID })),
+  "the proof of a backup": {
+    setUp: proofCase,
+    done: "proven",
+    interrupted: /^(proven|interrupted)$/,
+    cancelled: /^interrupted$/,
+  },
   "the move of a stack": {
     setUp: onData({ start: (world) => world.ask(`${SHOP}/move`, { Node: "h1" }), state: homes }),
     done: "node1 node1 node1",
