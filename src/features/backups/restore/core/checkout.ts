@@ -19,7 +19,7 @@ import type { Project } from "../../records/core/stored_project.ts";
 import type { Version } from "@/src/features/stacks/records/model/stack.ts";
 import { cloneOf } from "@/src/model/stacks/clone.ts";
 
-interface CheckoutRequest {
+export interface CheckoutRequest {
   readonly stack: string;
   /** What the stack runs. It must have a `Version`. */
   readonly state: StackState;
