@@ -148,6 +148,7 @@ const CASES: readonly (readonly string[])[] = [
   ["volume", "use-copy", "--yes", "db_data"],
   ["stack", "checkout", "shop"],
   ["stack", "clone", "--dry-run", "shop", "shop-test"],
+  ["stack", "open", "shop"],
   ["stack", "failover", "--dry-run", "--all"],
   ["stack", "failover", "blog"],
   ["stack", "failover"],

@@ -98,7 +98,7 @@ async function reportStart(context: VerbContext, name: string): Promise<number> 
   const { Address, IsOpen, IsStopped } = await statusOf(context, name);
   const seal = IsOpen ? "with a way out" : "sealed";
   if (code !== EXIT.ok) {
-    if (!IsOpen) warn(`${name} is sealed: an app that needs the internet starts only with --open`);
+    if (!IsOpen) warn(`${name} is sealed. If it needs the internet: fleet stack open ${name}`);
   } else if (IsStopped) {
     print(`${name} is stopped as its original was, and ${seal}: fleet up in its folder starts it`);
   } else {
@@ -119,7 +119,7 @@ function placeOutside(data: readonly string[], cwd: string): string {
   return Array(steps).fill("..").join("/") || ".";
 }
 
-/** Returns the line that says where the project is, or how to change the clone without one. */
+/** Returns the line that says where the project is, or how to get it. */
 async function writeProject(
   { client, env, warn }: VerbContext,
   name: string,
@@ -139,11 +139,6 @@ async function writeProject(
   } catch (error) {
     // The cluster keeps no files of this app.
     if (kindOf(error) === "not-found") return { code: EXIT.ok };
-    if (kindOf(error) === "forbidden") {
-      const line =
-        `Only administrators get its files: change it with fleet stack edit ${name}, or with fleet up -p ${name} in your project`;
-      return { line, code: EXIT.ok };
-    }
     warn(printableLine(withCause(`${place}/${name} is not written`, error)));
     return { line: `To get its project: fleet stack checkout ${name}`, code: EXIT.failed };
   }

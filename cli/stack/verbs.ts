@@ -44,6 +44,10 @@ export const STACK: Entries = {
     summary: "Make a sealed copy of a stack with its data, to try changes on",
     load: () => import("./clone.ts"),
   },
+  open: {
+    summary: "Let a sealed clone reach the internet and your network",
+    load: () => import("./open.ts"),
+  },
   edit: {
     summary: "Change the compose file that the cluster keeps, and deploy it",
     load: () => import("./edit.ts"),

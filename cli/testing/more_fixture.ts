@@ -264,6 +264,7 @@ const ROUTES: Readonly<Record<string, unknown>> = {
       "volume shop-test_cache begins empty, because the source has no files of it to copy",
     ],
   },
+  "GET /fleet/stacks/shop/clone": { Name: "shop", Of: "store", State: "gone" },
   "GET /fleet/failovers": {
     Leader: { Kind: "one-of-two", Own: "h2", Lost: "h1" },
     Apps: [

@@ -21,6 +21,14 @@ export const cloneRoutes: readonly Route[] = [
     dashboard: "read-only",
     serve: (c, { backend }) => read(c, backend, (view) => cloneStatus(view, stackIn(c))),
   }),
+  route("POST /fleet/stacks/:stack/clone/open", "Give a clone that is down a way out", {
+    right: "deploy",
+    sight: "stack",
+    async serve(c, { own }) {
+      await own.call("clone.open", { name: stackIn(c) }, c.req.raw.signal);
+      return c.body(null, 204);
+    },
+  }),
   route("DELETE /fleet/stacks/:stack/clone", "Remove a clone with all its data", {
     right: "deploy",
     sight: "stack",

@@ -1,6 +1,7 @@
 /** The control methods of clones and proofs. */
 import type { Handlers } from "@/src/core/control/feature.ts";
 import { type ApplyCall, applyClone, type StartCall, startClone } from "./making/core/clone_job.ts";
+import { openClone } from "./open_clone.core.ts";
 import {
   type DeletedCall,
   expireLeftover,
@@ -20,6 +21,7 @@ interface Methods {
   "clone.start": { args: StartCall; result: { id: string } };
   /** Does nothing if the job has ended. */
   "clone.apply": { args: ApplyCall; result: null };
+  "clone.open": { args: { name: string }; result: null };
   /** Removes a clone with all its data. */
   "clone.remove": { args: { name: string }; result: null };
   "clone.deleted": { args: DeletedCall; result: null };
@@ -36,6 +38,7 @@ declare module "@/src/core/control/methods.ts" {
 export const methods: Handlers<keyof Methods> = {
   "clone.start": startClone,
   "clone.apply": applyClone,
+  "clone.open": openClone,
   "clone.remove": requestRemoval,
   "clone.deleted": recordDeleted,
   "clone.expire": expireLeftover,

@@ -3,9 +3,11 @@ import assert from "node:assert/strict";
 import { realClock } from "@/src/adapters/host/real_clock.ts";
 import { nodeLink } from "@/src/api/node_answer.ts";
 import { silentLogger } from "@/src/base/log.ts";
+import { controlFeatures } from "@/src/core/control/feature.ts";
+import { mountsOf } from "@/src/core/stack/convert/unnamed_volumes.ts";
 import { VolumeBackups } from "@/src/features/backups/leader/run_jobs.ts";
 import { deleteLeftovers } from "@/src/features/clones/removal/delete_leftovers.leader.ts";
-import { dropUnfinishedClones } from "@/src/features/clones/removal/remove_clone.core.ts";
+import { currentDeployment } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import { VolumeWork } from "@/src/features/volumes/jobs/volume_work.leader.ts";
 import { standIn } from "../../support/stand_in_program.ts";
 import { type Files, World } from "../stacks/world.ts";
@@ -114,11 +116,69 @@ Deno.test("a clone's folder never deploys unsealed, and no existing folder is wr
   assert.deepEqual(shop.specsOf("trial"), []);
 });
 
-Deno.test("a deployer clones an app with volumes, and gets no folder with its secrets", async () => {
-  const file = 'services: {db: {image: "app:1", volumes: ["db:/db"]}}\nvolumes: {db: {}}';
-  await using shop = await shopWorld({ "compose.yaml": file });
-  const said = await shop.world.fleet("stack clone shop shop-test", { as: "dora" });
-  assert.match(said, /shop-test runs, sealed\nOnly administrators get its files/);
+Deno.test("a deployer gets a clone's folder, and deploys from it", async () => {
+  const file = 'services: {db: {image: "app:1", volumes: ["db:/db"], environment: ["A=$A"]}}';
+  const files = { "compose.yaml": `${file}\nvolumes: {db: {}}`, ".env": "A=live\n" };
+  await using shop = await shopWorld(files);
+  const { world, specsOf } = shop;
+  const said = await world.fleet("stack clone shop shop-test", { as: "dora" });
+  assert.match(said, /shop-test runs, sealed\nIts project is in .\/shop-test\n/);
+  const inClone = { as: "dora", at: "shop/shop-test" };
+  const cloned = specsOf("shop-test");
+  await world.fleet("up -d", inClone);
+  assert.deepEqual(specsOf("shop-test"), cloned);
+  world.write({ ".env": "A=test\n" }, inClone.at);
+  await world.fleet("up -d", inClone);
+  const envOf = (stack: string) => specsOf(stack)[0]!.TaskTemplate!.ContainerSpec!.Env;
+  assert.deepEqual([envOf("shop"), envOf("shop-test")], [["A=live"], ["A=test"]]);
+  for (const as of ["sam", "vera"]) await world.refused("stack checkout shop-test b", { as });
+});
+
+Deno.test("a deployer's folder has no value that only administrators may read", async () => {
+  await using shop = await shopWorld({
+    "compose.yaml": `services:
+  web: {image: "app:1", environment: ["A=$A", "B=$B"], secrets: [key, word]}
+  off: {image: "app:1", profiles: [off], environment: ["C=$C"]}
+secrets: {key: {file: ./key}, word: {environment: WORD}}`,
+    ".env": "# hush0\nA=plain\nB=hush1\nC=hush2\nWORD=hush3\n",
+    key: "hush4",
+  });
+  const { world } = shop;
+  const request = await world.editor();
+  const Variables = request.Project.Variables
+    .map((entry) => ({ ...entry, Secret: entry.Secret || entry.Name === "B" }));
+  await world.deploy({ ...request, Project: { ...request.Project, Variables } });
+  const said = await world.fleet("stack clone shop shop-test", { as: "dora" });
+  assert.match(said, /only administrators get key, .*B.*: add your own/);
+  assert.match(said, /only administrators get .*WORD/);
+  const textOf = (folder: string): string =>
+    [...Deno.readDirSync(`${world.root}/shop/${folder}`)]
+      .map(({ name }) => Deno.readTextFileSync(`${world.root}/shop/${folder}/${name}`)).join();
+  assert.match(textOf("shop-test"), /plain/);
+  assert.doesNotMatch(textOf("shop-test") + said, /hush/);
+  await world.fleet("stack checkout shop-test whole");
+  for (const n of [1, 3, 4]) assert.match(textOf("whole"), new RegExp(`hush${n}`));
+});
+
+Deno.test("a sealed clone is opened later, and keeps its own data", async () => {
+  await using shop = await shopWorld();
+  const { world, specsOf } = shop;
+  await world.fleet("stack clone shop trial");
+  const mounts = () => specsOf("trial").flatMap(mountsOf).map(({ Source }) => Source);
+  const before = mounts();
+  const original = specsOf("shop");
+  assert.match(await world.refused("stack open --yes shop"), /shop is no clone/);
+  await assert.rejects(world.ask("POST", "/fleet/stacks/trial/clone/open"), /trial is in use/);
+  await world.refused("stack open --yes trial", { as: "dora" });
+  await world.refused("stack open trial", { types: "n\n" });
+
+  assert.match(await world.fleet("stack open --yes trial"), /trial runs, with a way out/);
+  assert.ok(!world.store.byName("network", "trial_default")!.Spec.Internal);
+  assert.deepEqual(mounts(), before);
+  assert.deepEqual(specsOf("shop"), original);
+  assert.match(await world.fleet("status"), /open clone of shop/);
+  assert.doesNotMatch(await world.fleet("up -d", TRIAL), /undoes that/);
+  assert.match(await world.fleet("stack open trial"), /has a way out already/);
 });
 
 Deno.test("a clone keeps the image that its original has built", async () => {
@@ -249,13 +309,31 @@ Deno.test("no provider runs for a clone", async () => {
   }
 });
 
-Deno.test("a restored cluster keeps the clone of an app that has no version", async () => {
+Deno.test("a restored cluster keeps the data of clones whose services are gone", async () => {
   await using shop = await shopWorld();
   const { world } = shop;
   const Labels = { "com.docker.stack.namespace": "blog" };
-  const spec = { Name: "blog_web", Labels, TaskTemplate: { ContainerSpec: { Image: "app:1" } } };
-  await world.backend.call("service.create", { spec });
-  await world.fleet("stack clone blog trial");
-  world.change(dropUnfinishedClones);
-  assert.equal(world.store.get("leftover", "trial"), undefined);
+  const Mounts = [{ Type: "volume", Source: "blog_db", Target: "/db" }];
+  const TaskTemplate = { ContainerSpec: { Image: "app:1", Mounts } };
+  await world.backend.call("service.create", { spec: { Name: "blog_web", Labels, TaskTemplate } });
+  await world.fleet("stack clone shop trial");
+  await world.fleet("stack rm --yes trial");
+  await world.fleet("stack clone blog draft");
+  await world.backend.call("service.remove", {
+    id: world.store.byName("service", "draft_web")!.ID,
+  });
+
+  world.change((tx) => controlFeatures(tx).forEach((feature) => feature.afterRestore?.(tx)));
+  assert.deepEqual([...world.store.all("leftover")], []);
+  for (const name of ["trial", "draft"]) {
+    assert.match(await world.fleet(`stack rm --yes --volumes ${name}`), /Removed the clone/);
+  }
+});
+
+Deno.test("a clone's start is judged as that of a plain fleet up", async () => {
+  await using shop = await shopWorld();
+  await shop.world.fleet("stack clone shop trial");
+  await shop.world.fleet("up");
+  const goalOf = (stack: string) => currentDeployment(shop.world.store, stack)!.Goal;
+  assert.equal(goalOf("trial"), goalOf("shop"));
 });

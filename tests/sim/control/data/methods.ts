@@ -36,6 +36,7 @@ export const REASONS: Readonly<Record<string, readonly string[]>> = {
   "touches only a clone's own services and data; tests/scenario/clones has its faults": [
     "clone.start",
     "clone.apply",
+    "clone.open",
     "clone.remove",
     "clone.deleted",
     "clone.expire",
