@@ -7,6 +7,7 @@ import { OneContainer, withBackups } from "../support/backup_node.ts";
 import { withFolder } from "../support/changing_trees.ts";
 import { printTable, timed } from "./figures.ts";
 import { PatchPair } from "../support/patch_pair.ts";
+import { startInnerHelper } from "../support/inner_helper.ts";
 
 const FILES = Number(Deno.env.get("FILES") ?? 150_000);
 /** Names some of the rows, such as `backup,move`. */
@@ -70,7 +71,7 @@ export function run(): Promise<void> {
         return act().finally(() => (resume(), engine.running = true));
       };
       const [to, mirrors] = [`${cwd}/target`, new Mirrors()];
-      const target = new NodeVolumes(new OneContainer(to), to, silentLogger);
+      const target = new NodeVolumes(new OneContainer(to), to, silentLogger, startInnerHelper);
       const pair = new PatchPair({ source: "", target: to, nodes: { source: volumes, target } });
       const mirror = async (isLive: boolean) => {
         await mirrors.pass(others.map((from, i) => ({ from, to: `${to}/${i}` })), {

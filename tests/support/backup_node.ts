@@ -9,6 +9,7 @@ import { replaceStep, type Sources } from "@/src/features/volumes/request_source
 import { Checkpoints } from "@/src/features/volumes/checkpoints/adapters/checkpoints.ts";
 import { openBackup } from "@/src/features/backups/restore/adapters/snapshot_source.ts";
 import type { RepositoryAccess } from "@/src/features/backups/repository/model/backup_repository.ts";
+import { startInnerHelper } from "./inner_helper.ts";
 
 const PASSWORD = "a long password";
 
@@ -96,7 +97,7 @@ export async function withBackups(
     const engine = new OneContainer(folder);
     const data = `${folder}/volumes/db_data/_data`;
     await Deno.mkdir(data, { recursive: true });
-    const volumes = new NodeVolumes(engine, folder, silentLogger);
+    const volumes = new NodeVolumes(engine, folder, silentLogger, startInnerHelper);
     const backups = new NodeBackups(engine, volumes, folder);
     const access = await emptyRepository(`${folder}/repository`);
     const backup = { access, name: "db_data", labels: { services: {} } };

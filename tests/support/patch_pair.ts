@@ -1,6 +1,5 @@
 /** Two nodes on this machine that send each other patches, with real files and no engine. */
 import type { EngineApi } from "@/src/adapters/docker/engine.ts";
-import type { Duplex } from "@/src/base/duplex.ts";
 import { silentLogger } from "@/src/base/log.ts";
 import type { Quiet } from "@/src/features/volumes/freeze/adapters/consistent_reads.ts";
 import { NodeVolumes } from "@/src/features/volumes/node_volumes/node_volumes.adapters.ts";
@@ -8,9 +7,8 @@ import { contentOf, keyOf } from "@/src/features/volumes/disks/adapters/own_fold
 import type { StartHelper } from "@/src/features/volumes/patch/adapters/agent/helper_process.ts";
 import { PatchSender } from "@/src/features/volumes/patch/adapters/agent/patch_sender.ts";
 import { partnerOf } from "@/src/features/volumes/patch/adapters/frames.ts";
-import { serveJob } from "@/src/features/volumes/patch/adapters/serve_job.ts";
-import { duplexOf } from "@/src/features/volumes/patch/adapters/stream_duplex.ts";
 import type { FetchAll } from "@/src/features/volumes/receive/adapters/receive_requests.ts";
+import { startInnerHelper } from "./inner_helper.ts";
 
 export interface PairOptions {
   /** The folders of the two engines. */
@@ -111,24 +109,20 @@ export class PatchPair {
   }
 
   #startHere(isSource: boolean): ReturnType<StartHelper> {
-    const [down, up] = [new TransformStream(), new TransformStream()];
-    const inner = duplexOf(down.readable, up.writable);
-    const write: Duplex["write"] = async (frame) => {
+    const helper = startInnerHelper(async (frame) => {
       const isForPeer = frame.length > 4 && partnerOf(frame.subarray(4)) === "peer";
       if (isSource && isForPeer && this.#isFrozen) this.bytesInFreeze += frame.length;
       if (isSource && isForPeer && !this.#isFrozen) await this.#hooks.whileLive?.();
-      return await inner.write(frame);
-    };
-    const served = serveJob({ ...inner, write });
-    this.#helpers.push(served);
-    return { connection: duplexOf(up.readable, down.writable), end: () => served };
+    });
+    this.#helpers.push(helper.end());
+    return helper;
   }
 }
 
 function nodeAt(root: string): NodeVolumes {
   const request = (_: string, path: string) =>
     Promise.resolve(Response.json(path.startsWith("/containers") ? [] : { DockerRootDir: root }));
-  return new NodeVolumes({ request } as unknown as EngineApi, root, silentLogger);
+  return new NodeVolumes({ request } as unknown as EngineApi, root, silentLogger, startInnerHelper);
 }
 
 /** Lets files count as settled at once, so that the margin of timestamps hides no fault. */

@@ -17,6 +17,7 @@ import { decode } from "@/src/model/json.ts";
 import { emptyRepository } from "./backup_node.ts";
 import { printTrees } from "./tree_print.ts";
 import { openBackup } from "@/src/features/backups/restore/adapters/snapshot_source.ts";
+import { startInnerHelper } from "./inner_helper.ts";
 
 const { signal } = new AbortController();
 
@@ -42,6 +43,7 @@ export async function replacingNode(setUp: string) {
       { request } as unknown as EngineApi,
       `${root}/engine`,
       silentLogger,
+      startInnerHelper,
     );
     const restic = (access: NonNullable<ReplaceRequest["access"]>) =>
       new Restic(access, `${root}/cache`);

@@ -10,7 +10,8 @@ import { listLocalTrees } from "@/src/features/volumes/kept/adapters/local_trees
 import { LastWrites } from "@/src/features/volumes/kept/adapters/measure_trees.ts";
 import { contentOf } from "@/src/features/volumes/content/data_facts.adapters.ts";
 import { writableLinks } from "@/src/features/volumes/freeze/adapters/writable_files.ts";
-import { equalFiles } from "@/src/features/volumes/transfer/adapters/local_rsync.ts";
+import { equalFiles } from "@/src/features/volumes/patch/adapters/agent/equal_files.ts";
+import { helperStarter } from "@/src/features/volumes/patch/adapters/agent/helper_process.ts";
 import { FakeEngine } from "../../support/fake_engine.ts";
 import { standIn } from "../../support/stand_in_program.ts";
 import { api } from "../cluster_api.ts";
@@ -20,13 +21,11 @@ const { signal } = new AbortController();
 const killedAfter = (program: string, output: string): Disposable =>
   standIn(program, `printf '%b' '${output}'; kill -KILL $$`);
 
-Deno.test("half of a name does not mark another file as unchanged", async () => {
-  using _ = killedAfter("rsync", ".f          rows");
-  const equal: string[] = [];
-  const only = ["/rows", "/rows.old"];
-  const comparing = equalFiles("/one", "/other", { only, signal }, (path) => equal.push(path));
-  await assert.rejects(comparing, /rsync was killed/);
-  assert.deepEqual(equal, []);
+Deno.test("half of an answer marks no file as unchanged", async () => {
+  const script = `printf '\\0\\0\\1\\0\\0{"result":{"paths":["/rows'; kill -KILL $$`;
+  const start = helperStarter({ command: "sh", args: ["-c", script] });
+  const comparing = equalFiles(start, { trees: ["/one", "/other"], paths: ["/rows.old"] }, signal);
+  await assert.rejects(comparing, /the process that copies the data has stopped/);
 });
 
 Deno.test("a part of the files is not the size of the data", async () => {

@@ -24,6 +24,7 @@ import { OneContainer } from "../../support/backup_node.ts";
 import { needing } from "../../support/needs.ts";
 import { PASSWORD, releasedNode } from "./released_node.ts";
 import { migrateInPlace, storeIn } from "./released_store.ts";
+import { startInnerHelper } from "../../support/inner_helper.ts";
 
 const EARLY_SAMPLES = [
   { commit: "3cc8c55", format: 0 },
@@ -116,7 +117,7 @@ for (const { commit, format } of EARLY_SAMPLES) {
     await using node = await releasedNode(commit);
     const engine = new OneContainer(`${node.folder}/standby`);
     engine.running = false;
-    const { received } = new NodeVolumes(engine, node.dataDir, silentLogger);
+    const { received } = new NodeVolumes(engine, node.dataDir, silentLogger, startInnerHelper);
     const data = `${engine.folder}/volumes/shop_db/_data`;
     await Deno.mkdir(data, { recursive: true });
     const request = { at: new Date().toISOString(), parts: [{ name: "shop_db", labels: {} }] };

@@ -30,6 +30,7 @@ import { nodeFiles } from "@/src/wiring/node.ts";
 import { OneContainer } from "../../support/backup_node.ts";
 import { needing } from "../../support/needs.ts";
 import { releasedNode, SAMPLES } from "./released_node.ts";
+import { startInnerHelper } from "../../support/inner_helper.ts";
 
 const { signal } = new AbortController();
 const ALL_DATA = ["files", "shop_cache", "shop_db", "state"];
@@ -153,7 +154,7 @@ for (const { commit, version, level } of SAMPLES) {
     await using node = await releasedNode(commit);
     const engine = new OneContainer(`${node.folder}/standby`);
     engine.running = false;
-    const { received } = new NodeVolumes(engine, node.dataDir, silentLogger);
+    const { received } = new NodeVolumes(engine, node.dataDir, silentLogger, startInnerHelper);
     // The folder and the file would be put outside the sample.
     const parts = ["shop_db", "shop_cache"].map((name) => ({ name, labels: {} }));
     const dataOf = (volume: string) => `${engine.folder}/volumes/${volume}/_data`;

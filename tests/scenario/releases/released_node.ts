@@ -4,6 +4,7 @@ import { capture, must } from "@/src/adapters/lab_hosts/process.ts";
 import { silentLogger } from "@/src/base/log.ts";
 import { NodeVolumes } from "@/src/features/volumes/node_volumes/node_volumes.adapters.ts";
 import { OneContainer } from "../../support/backup_node.ts";
+import { startInnerHelper } from "../../support/inner_helper.ts";
 
 /** The samples of `write_sample.ts`. `early_releases_test.ts` has those of the releases before. */
 export const SAMPLES = [
@@ -47,7 +48,7 @@ export async function releasedNode(commit: string): Promise<ReleasedNode> {
   engine.running = false;
   return {
     ...{ folder, dataDir, own, engine },
-    volumes: new NodeVolumes(engine, dataDir, silentLogger),
+    volumes: new NodeVolumes(engine, dataDir, silentLogger, startInnerHelper),
     wordOf: (volume) => Deno.readTextFileSync(`${dataOf(volume)}/word`),
     [Symbol.asyncDispose]: () => Deno.remove(folder, { recursive: true }),
   };

@@ -17,6 +17,7 @@ import { type HostWrite, hostWrites } from "../replace/adapters/host_writers.ts"
 import type { InnerOwner } from "../jobs/data_calls.model.ts";
 import { LocalData } from "../inventory/adapters/local_data.ts";
 import { ReceivedData } from "../receive/adapters/received_data.ts";
+import type { StartHelper } from "../patch/adapters/agent/helper_process.ts";
 import type { Quietly } from "../patch/adapters/agent/hold.ts";
 import type { PatchSender } from "../patch/adapters/agent/patch_sender.ts";
 import { ConsistentReads, type Quiet, stillUsed } from "../freeze/adapters/consistent_reads.ts";
@@ -44,15 +45,18 @@ export class NodeVolumes {
   readonly received: ReceivedData;
   /** Accepts the connections of other nodes that fetch data. */
   readonly listener: TransferListener;
+  /** Starts a process that copies or compares files. */
+  readonly startHelper: StartHelper;
   readonly #api: EngineApi;
   readonly #frozen: FrozenContainers;
   readonly #reads: ConsistentReads;
 
-  constructor(engine: EngineApi, dataDir: string, logger: Logger) {
+  constructor(engine: EngineApi, dataDir: string, logger: Logger, startHelper: StartHelper) {
+    this.startHelper = startHelper;
     this.#api = engine;
     this.engine = new EngineVolumes(engine);
     this.data = new LocalData(this.engine, dataDir);
-    this.received = new ReceivedData(this.engine, this.data, logger.faults);
+    this.received = new ReceivedData(this.engine, this.data, startHelper, logger.faults);
     this.listener = new TransferListener(logger);
     this.#frozen = new FrozenContainers(this.engine, `${dataDir}/frozen.json`, logger);
     const sqliteFiles = new LoneSqliteFiles(this.engine, new EndedLogs(engine, dataDir, logger));

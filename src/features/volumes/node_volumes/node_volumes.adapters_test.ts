@@ -14,6 +14,7 @@ import { treeSource } from "../replace/adapters/tree_source.ts";
 import { adopt, keptOn, prune } from "@/tests/support/received_data.ts";
 import { PatchPair } from "@/tests/support/patch_pair.ts";
 import { dirname } from "node:path";
+import { startInnerHelper } from "@/tests/support/inner_helper.ts";
 
 const withMounts = needing("mount rights", "rsync");
 const withRsync = needing("rsync");
@@ -68,7 +69,7 @@ async function withNode(
       return Response.json(describe(name));
     },
   } as unknown as EngineApi;
-  const node = new NodeVolumes(engine, root, quiet);
+  const node = new NodeVolumes(engine, root, quiet, startInnerHelper);
   try {
     await Deno.mkdir(`${root}/volumes`);
     await run(node, root, state);
@@ -439,5 +440,7 @@ Deno.test("an interrupted swap waits for new data that is unreadable or on an ab
 
 Deno.test("a stopped engine does not count as a failure to delete old data", async () => {
   const engine = { request: () => Promise.reject(new Error("refused")) } as unknown as EngineApi;
-  await assert.doesNotReject(new NodeVolumes(engine, "/nowhere", quiet).expire(0, never()));
+  await assert.doesNotReject(
+    new NodeVolumes(engine, "/nowhere", quiet, startInnerHelper).expire(0, never()),
+  );
 });

@@ -70,7 +70,7 @@ export class OwnVolumes {
     this.#engine = engine;
     this.#tasks = tasks;
     this.#logger = logger;
-    this.volumes = new NodeVolumes(engine, dataDir, logger);
+    this.volumes = new NodeVolumes(engine, dataDir, logger, this.#startHelper);
     this.#checkpoints = new Checkpoints(this.volumes);
     this.#kept = new KeptTrees(this.volumes);
     this.guard = openDataGuard(engine, this.volumes, logger);

@@ -9,8 +9,9 @@ import { Checkpoints } from "./checkpoints.ts";
 import { namesIn } from "../../disks/adapters/folders.ts";
 import { NodeVolumes } from "../../node_volumes/node_volumes.adapters.ts";
 import { undoneNote } from "../../replace/model/old_data_words.ts";
+import { startInnerHelper } from "@/tests/support/inner_helper.ts";
 
-const { test } = needing("mount rights", "rsync", "mkfs.ext4", "mkfs.xfs", "python3");
+const { test } = needing("mount rights", "mkfs.ext4", "mkfs.xfs", "python3");
 const { signal } = new AbortController();
 
 function rollBack(checkpoints: Checkpoints, { names, at }: { names: string[]; at: string }) {
@@ -31,7 +32,12 @@ async function node(fs?: "ext4" | "xfs") {
     );
   const boot = () =>
     new Checkpoints(
-      new NodeVolumes({ request } as unknown as EngineApi, `${root}/engine`, silentLogger),
+      new NodeVolumes(
+        { request } as unknown as EngineApi,
+        `${root}/engine`,
+        silentLogger,
+        startInnerHelper,
+      ),
     );
   const { now } = Date;
   // Files count as settled at once, so that the margin hides no fault of the proof.

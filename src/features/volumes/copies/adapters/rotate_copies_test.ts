@@ -11,6 +11,7 @@ import { listAside, newAside } from "../../set_aside/adapters/entries.ts";
 import { keptSource } from "../../kept/adapters/kept_source.ts";
 import { keepCopies } from "./rotate_copies.ts";
 import { adopt, prune } from "@/tests/support/received_data.ts";
+import { startInnerHelper } from "@/tests/support/inner_helper.ts";
 
 const withRsync = needing("rsync");
 const { signal } = new AbortController();
@@ -27,7 +28,12 @@ class Standby {
       Promise.resolve(
         Response.json(path.startsWith("/containers") ? [] : { DockerRootDir: `${root}/node` }),
       );
-    this.node = new NodeVolumes({ request } as unknown as EngineApi, `${root}/node`, silentLogger);
+    this.node = new NodeVolumes(
+      { request } as unknown as EngineApi,
+      `${root}/node`,
+      silentLogger,
+      startInnerHelper,
+    );
     this.own = `${root}/node/fleet-volumes`;
   }
 

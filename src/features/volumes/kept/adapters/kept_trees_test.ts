@@ -6,6 +6,7 @@ import { silentLogger } from "@/src/base/log.ts";
 import { writeNote } from "../../disks/adapters/own_folder.ts";
 import { NodeVolumes } from "../../node_volumes/node_volumes.adapters.ts";
 import { KeptTrees } from "./kept_trees.ts";
+import { startInnerHelper } from "@/tests/support/inner_helper.ts";
 
 const { signal } = new AbortController();
 const AT = "2020-06-01T00:00:00.000Z";
@@ -27,7 +28,7 @@ async function newNode(setUp: string) {
     root,
     own,
     sh,
-    kept: new KeptTrees(new NodeVolumes(engine, `${root}/engine`, silentLogger)),
+    kept: new KeptTrees(new NodeVolumes(engine, `${root}/engine`, silentLogger, startInnerHelper)),
     note: (id: string, note: object) => writeNote(`${own}/aside/${id}/note.json`, note),
     save: (archive: AsyncIterable<Uint8Array>) => saveArchive(archive, `${root}/out`, "top"),
     [Symbol.asyncDispose]: () => Deno.remove(root, { recursive: true }),

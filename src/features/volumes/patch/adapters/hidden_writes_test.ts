@@ -10,6 +10,7 @@ import { fingerprintOf } from "../../freeze/adapters/fingerprint.ts";
 import type { Area } from "../../replace/adapters/areas.ts";
 import { sameFiles, stampsOfSame } from "../../replace/adapters/compare_with_fetched.ts";
 import { HashSet } from "../../replace/adapters/hash_set.ts";
+import { startInnerHelper } from "@/tests/support/inner_helper.ts";
 
 const { test } = needing("mount rights", "mkfs.ext4", "python3", "bindfs", "rsync");
 const { signal } = new AbortController();
@@ -90,9 +91,9 @@ for (const [title, write] of Object.entries(HIDDEN_WRITES)) {
       let stamps = new HashSet();
       await hideWrite(async () => {
         await sh("touch -r disk/data/file fetched/file");
-        stamps = await stampsOfSame(areas, signal);
+        stamps = await stampsOfSame(startInnerHelper, areas, signal);
       });
-      const [same] = await sameFiles(areas, stamps, signal);
+      const [same] = await sameFiles(startInnerHelper, areas, stamps, signal);
       assert.equal(same!.has("/file"), false);
     }),
   );

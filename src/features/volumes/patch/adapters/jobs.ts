@@ -30,8 +30,6 @@ export interface Compared {
   readonly unchanged: readonly boolean[];
 }
 
-export type HelperJob = SendJob | ReceiveJob | CompareJob;
-
 /** One volume or folder on the target. */
 export interface ReceivedPart {
   /** How messages name it. */
@@ -54,6 +52,42 @@ export interface Received extends Summary {
   readonly token: string;
 }
 
+/** A folder or file of this node, and the path of its copy on the same node. */
+export interface LocalPart {
+  /** A path without symbolic links. */
+  readonly from: string;
+  /** Its parent folder must exist. */
+  readonly to: string;
+  /** Set if the file system can clone the files, so that the copy needs no room for them. */
+  readonly clones?: boolean;
+}
+
+/** Begins a copy within one node. A {@link Pass} follows for each pass, and gets a result. */
+export interface CopyJob {
+  readonly role: "copy";
+  /** The file of the index, which serves only this helper. */
+  readonly index: string;
+  readonly parts: readonly LocalPart[];
+}
+
+export interface Pass {
+  /** Whether programs keep writing. The copy is exact only after a pass that is not live. */
+  readonly isLive: boolean;
+}
+
+/** Begins a comparison of two trees, or of two single files. Each {@link Batch} gets a result. */
+export interface EqualFilesJob {
+  readonly role: "equal-files";
+  readonly trees: readonly [string, string];
+}
+
+/** Paths below both trees, each with a leading slash. That of a single file is empty. */
+export interface Batch {
+  readonly paths: readonly BytePath[];
+}
+
+export type HelperJob = SendJob | ReceiveJob | CompareJob | CopyJob | EqualFilesJob;
+
 /** What a source's helper asks of its agent. */
 export type Request =
   /** Is answered with {@link Notices}. Without an `identity`, the data needs no watch. */
@@ -63,6 +97,8 @@ export type Request =
   /** Keeps the containers quiet until `release`, which is answered with the pause in ms. */
   | { readonly want: "hold" }
   | { readonly want: "release" };
+
+export type WatchRequest = Extract<Request, { readonly want: "notices" | "watch" }>;
 
 /** The paths on this machine that may have changed since the last notices. */
 export interface Notices {

@@ -14,11 +14,9 @@ import {
 import { needing } from "@/tests/support/needs.ts";
 import { type PairOptions, PatchPair, withoutMargin } from "@/tests/support/patch_pair.ts";
 import { randomChanger } from "@/tests/support/random_changes.ts";
-import { copyFolder } from "../../transfer/adapters/local_rsync.ts";
 
 const withMounts = needing("mount rights", "python3", "rsync");
 const MIB = 1024 * 1024;
-const { signal } = new AbortController();
 
 interface World {
   readonly root: string;
@@ -209,7 +207,7 @@ withMounts.test("a copy that rsync has made goes on without being sent again", (
     await sh(`${fill("data/a/db", 4)}; ln data/a/db data/b/link; echo old >data/a/small`);
     for (const name of names) {
       await sh(`mkdir -p ${pair.directoryOf(name)}`);
-      await copyFolder(name, `${pair.directoryOf(name)}/current`, { signal });
+      await sh(`rsync -aHAX ${name}/ ${pair.directoryOf(name)}/current`);
     }
     for (const block of [3, 300]) {
       await sh(poke("data/a/db", block));

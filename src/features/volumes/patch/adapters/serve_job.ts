@@ -25,5 +25,10 @@ async function run(job: HelperJob, line: Line): Promise<object | void> {
       return await (await import("./target/receive_patch.ts")).receivePatch(job, line);
     case "compare":
       return await (await import("./source/compare_with_index.ts")).compareWithIndex(job, line);
+    // These go on until the agent hangs up.
+    case "copy":
+      return await (await import("./local/serve_passes.ts")).servePasses(job, line);
+    case "equal-files":
+      return await (await import("./local/serve_batches.ts")).serveBatches(job, line);
   }
 }

@@ -34,6 +34,7 @@ import { Swaps } from "../../replace/adapters/swaps.ts";
 import type { PartResult, ReplaceRequest, ReplaceStep } from "../../replace/model/replacement.ts";
 import type { Faults } from "@/src/base/faults.ts";
 import { adoptionJob } from "./adoption_job.ts";
+import type { StartHelper } from "../../patch/adapters/agent/helper_process.ts";
 
 type Adoption =
   & Pick<ReplaceRequest, "at" | "parts" | "sparesUnique">
@@ -50,9 +51,9 @@ export class ReceivedData {
   readonly earlySeparation = new EarlySeparation();
   readonly #faults: Faults | undefined;
 
-  constructor(engine: EngineVolumes, data: LocalData, faults?: Faults) {
+  constructor(engine: EngineVolumes, data: LocalData, startHelper: StartHelper, faults?: Faults) {
     this.#faults = faults;
-    this.replacer = new Replacer(engine, data, new Swaps(engine, faults));
+    this.replacer = new Replacer(engine, data, new Swaps(engine, faults), startHelper);
     this.stores = new Stores(this.replacer.swaps);
     this.fetcher = new DataFetcher(this.stores, this.replacer, data);
   }

@@ -1,14 +1,15 @@
 /**
  * Compares the present data with a tree on this node, such as its checkpoint. Unchanged files then
  * stay in place, and people are told of the new files. A file's stamp can prove that it is
- * unchanged; otherwise rsync reads it.
+ * unchanged; otherwise a helper reads it.
  */
 import { hash } from "node:crypto";
 import { flushAll, provesByTime } from "../../disks/adapters/file_systems.ts";
 import { bytePath, textPath } from "../../disks/adapters/byte_paths.ts";
 import { mountingAt } from "../../disks/adapters/mountings.ts";
 import { WriteBarrier } from "../../freeze/adapters/write_barrier.ts";
-import { equalFiles } from "../../transfer/adapters/local_rsync.ts";
+import { equalFiles } from "../../patch/adapters/agent/equal_files.ts";
+import type { StartHelper } from "../../patch/adapters/agent/helper_process.ts";
 import type { Area } from "./areas.ts";
 import { changedAtMs, type Entry, factsOf, idOf, listTree } from "./entries.ts";
 import { HashSet } from "./hash_set.ts";
@@ -52,7 +53,7 @@ export function stampReader(): (tree: string, entry: Entry) => string {
 /**
  * Collects the stamps below a path. A file that later has the same stamp has not changed. That
  * holds only for an old enough ctime, on some file systems, and after a flush; the reasons are in
- * `freeze/adapters/scan_files.ts`.
+ * `freeze/DESIGN.md`.
  */
 export async function stampsOf(path: string, signal: AbortSignal): Promise<HashSet> {
   const stamps = new HashSet();
@@ -73,6 +74,7 @@ export async function stampsOf(path: string, signal: AbortSignal): Promise<HashS
  * @param stamps the stamps of files that are known to be in the tree. Such files are not read.
  */
 export async function compareWithTree(
+  startHelper: StartHelper,
   areas: readonly Area[],
   stamps: readonly HashSet[],
   signal: AbortSignal,
@@ -87,7 +89,7 @@ export async function compareWithTree(
   });
 
   const unchanged = new Map(areas.map((area) => [area, new HashSet()]));
-  // These files have the right signature but no known stamp, so rsync must read them.
+  // These files have the right signature but no known stamp, so they must be read.
   const unproven = new Map<Area, string[]>(areas.map((area) => [area, []]));
   const added = new Map<string, AddedFiles>();
   const stampOf = stampReader();
@@ -104,8 +106,8 @@ export async function compareWithTree(
 
   for (const [area, paths] of unproven) {
     if (paths.length === 0) continue;
-    const onEqual = (path: string) => unchanged.get(area)!.add(path);
-    await equalFiles(area.from, area.path, { only: paths, signal }, onEqual);
+    const equal = await equalFiles(startHelper, { trees: [area.from, area.path], paths }, signal);
+    for (const path of equal) unchanged.get(area)!.add(path);
   }
   return { unchanged, added };
 }

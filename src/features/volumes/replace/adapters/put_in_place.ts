@@ -22,6 +22,7 @@ import type { Swaps } from "./swaps.ts";
 import type { Targets } from "./targets.ts";
 import { forgetUntouched } from "./untouched.ts";
 import { forgetSent } from "../../set_aside/adapters/sent_notes.ts";
+import type { StartHelper } from "../../patch/adapters/agent/helper_process.ts";
 
 interface LastStep {
   readonly node: {
@@ -30,6 +31,7 @@ interface LastStep {
     readonly engine: EngineVolumes;
     readonly data: LocalData;
     readonly swaps: Swaps;
+    readonly startHelper: StartHelper;
   };
   readonly job: Replacement;
   /** The real paths of the job's data, and the symbolic links that must lead to them. */
@@ -55,7 +57,8 @@ export async function putInPlace(
   const { node, job, layout, staging, signal } = step;
   const areas = staging.plans.map((plan) => plan.area);
   // Only the return to a checkpoint has `stamps`, the inodes and ctimes of the files at that time.
-  const sinceCheckpoint = job.stamps && await compareWithTree(areas, job.stamps, signal);
+  const sinceCheckpoint = job.stamps &&
+    await compareWithTree(node.startHelper, areas, job.stamps, signal);
 
   const withoutRoom = staging.plans.filter((plan) => plan.kept === "nothing");
   const clearing = await prepareClearing(step, withoutRoom);
@@ -66,7 +69,9 @@ export async function putInPlace(
   }
 
   // Unchanged files stay in place. A restore (`compares`) finds them by means of the fetched data.
-  const unchanged = job.compares ? await staging.unchanged(signal) : sinceCheckpoint?.unchanged;
+  const unchanged = job.compares
+    ? await staging.unchanged(node.startHelper, signal)
+    : sinceCheckpoint?.unchanged;
   const areasToSwap = await staging.areasToSwap(signal, unchanged);
   await checkStillUnused(step);
   const undoableNames = job.compares ? presentAndKeptWhole(layout, results) : [];

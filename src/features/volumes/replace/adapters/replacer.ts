@@ -22,6 +22,7 @@ import { Staging } from "./staging.ts";
 import type { Swaps } from "./swaps.ts";
 import { findTargets, type Targets } from "./targets.ts";
 import { isStillUntouched, noteUntouched } from "./untouched.ts";
+import type { StartHelper } from "../../patch/adapters/agent/helper_process.ts";
 
 /** Staged data that no leader has asked for in this time is deleted. */
 const MAX_IDLE_MS = 24 * 3_600_000;
@@ -47,10 +48,12 @@ export class Replacer {
   readonly swaps: Swaps;
   readonly #engine: EngineVolumes;
   readonly #data: LocalData;
+  readonly #startHelper: StartHelper;
   /** The jobs between their first and last step. At most one for each volume or folder. */
   readonly #openJobs = new Set<OpenJob>();
 
-  constructor(engine: EngineVolumes, data: LocalData, swaps: Swaps) {
+  constructor(engine: EngineVolumes, data: LocalData, swaps: Swaps, startHelper: StartHelper) {
+    this.#startHelper = startHelper;
     this.#engine = engine;
     this.#data = data;
     this.swaps = swaps;
@@ -88,11 +91,17 @@ export class Replacer {
     try {
       await staging.fetch(step === "stage" ? "running" : "stopped", signal);
       // A restore looks for unchanged files while the app runs, which shortens the app's pause.
-      if (step === "stage" && job.compares) await staging.compareAhead(signal);
+      if (step === "stage" && job.compares) await staging.compareAhead(this.#startHelper, signal);
       // This note lets `isUntouched` prove later that the job has changed nothing yet.
       if (step === "complete") noteUntouched(ownFolder, job);
       if (step === "replace") {
-        const node = { ownFolder, engine: this.#engine, data: this.#data, swaps: this.swaps };
+        const node = {
+          ownFolder,
+          engine: this.#engine,
+          data: this.#data,
+          swaps: this.swaps,
+          startHelper: this.#startHelper,
+        };
         return await putInPlace({ node, job, layout, staging, signal }, results);
       }
       awaitsNextStep = true;

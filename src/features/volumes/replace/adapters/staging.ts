@@ -15,6 +15,7 @@ import { sameFiles, stampsOfSame } from "./compare_with_fetched.ts";
 import { isAbsent } from "./selection.ts";
 import type { Source } from "./source.ts";
 import type { AreaToSwap } from "./new_journal.ts";
+import type { StartHelper } from "../../patch/adapters/agent/helper_process.ts";
 
 /**
  * The phases in which data can be fetched, earliest first: while the app is `running`, once it has
@@ -33,8 +34,8 @@ interface Zone {
   isFetched: boolean;
 }
 
-/** For each area, the present files that equal the new ones. Undefined if rsync is missing. */
-type UnchangedFiles = ReadonlyMap<Area, HashSet | undefined>;
+/** For each area, the present files that equal the new ones. */
+type UnchangedFiles = ReadonlyMap<Area, HashSet>;
 
 export class Staging {
   /** The folder in `fleet-volumes/replacing` that lists the work folders. */
@@ -97,15 +98,20 @@ export class Staging {
   }
 
   /** Does the reading for {@link unchanged} while the app runs, which shortens its pause. */
-  async compareAhead(signal: AbortSignal): Promise<void> {
-    this.#stampsOfEqual ??= await stampsOfSame([...this.#wholeAreas().values()], signal);
+  async compareAhead(startHelper: StartHelper, signal: AbortSignal): Promise<void> {
+    this.#stampsOfEqual ??= await stampsOfSame(
+      startHelper,
+      [...this.#wholeAreas().values()],
+      signal,
+    );
   }
 
   /** Compares the present files with the fetched ones. */
-  async unchanged(signal: AbortSignal): Promise<UnchangedFiles> {
+  async unchanged(startHelper: StartHelper, signal: AbortSignal): Promise<UnchangedFiles> {
     const areas = this.#wholeAreas();
-    const same = await sameFiles([...areas.values()], this.#stampsOfEqual ?? new HashSet(), signal);
-    return new Map(areas.keys().map((area, i) => [area, same[i]]));
+    const stamps = this.#stampsOfEqual ?? new HashSet();
+    const same = await sameFiles(startHelper, [...areas.values()], stamps, signal);
+    return new Map(areas.keys().map((area, i) => [area, same[i]!]));
   }
 
   /** Maps each area that was fetched whole to the same area with the fetched tree as its `from`. */

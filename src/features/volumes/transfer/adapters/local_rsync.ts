@@ -1,5 +1,4 @@
-/** Copies and compares folders within this node, with rsync. */
-import { takeLines } from "@/src/adapters/host/child_output.ts";
+/** Copies folders within this node, with rsync. */
 import { MeasuredCommand } from "@/src/adapters/host/progress.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { type BytePath, packed } from "../../disks/adapters/byte_paths.ts";
@@ -70,39 +69,6 @@ export async function copyFolder(
   } finally {
     await Deno.remove(settings);
   }
-}
-
-/**
- * Calls `onEqual` for the files that have the same contents and properties in two trees of this
- * node. `only` lists the paths to compare, each with a leading slash. If `first` and `second` are
- * single files, `only` is `[""]`.
- */
-export async function equalFiles(
-  first: string,
-  second: string,
-  { only, signal }: { readonly only: readonly BytePath[]; readonly signal: AbortSignal },
-  onEqual: (path: BytePath) => void,
-): Promise<void> {
-  const isFile = only[0] === "";
-  const trees = isFile ? [first, second] : [...ONLY_LISTED, `${first}/`, `${second}/`];
-  const args = [...OPTIONS, "--no-H", "--dry-run", "--checksum", "-ii", ...trees];
-  const child = startRsync(args, signal);
-  if (!isFile) writePathList(child, only);
-  const compared = takeLines("rsync", child, signal, (line) => {
-    const name = unchangedFileIn(line);
-    if (name !== undefined) onEqual(isFile ? "" : `/${name}`);
-  });
-  await Promise.all([firstText(child.stderr), compared]);
-}
-
-/** The name in a line of rsync's itemized output, if the line is about a file without changes. */
-function unchangedFileIn(line: string): string | undefined {
-  const escaped = /^\.f {10}(.*)$/s.exec(line)?.[1];
-  // rsync prints an unusual byte as `\#` and three octal digits.
-  return escaped?.replace(
-    /\\#([0-7]{3})/g,
-    (_, code: string) => String.fromCharCode(parseInt(code, 8)),
-  );
 }
 
 /** Starts rsync without the agent's environment variables, which could name a proxy. */

@@ -19,10 +19,13 @@ import { duplexOf } from "../stream_duplex.ts";
 
 /** A helper whose line has ended may take this long to note what it has done. */
 const EXIT_MS = 10_000;
-const STOPPED = "the process that copies the data has stopped: check the node's disks and memory";
+export const STOPPED =
+  "the process that copies the data has stopped: check the node's disks and memory";
 
 export interface Helper {
   readonly connection: Duplex;
+  /** Absent if the helper has no process of its own. */
+  readonly pid?: number;
   /** Waits for its end, which the end of the connection begins. */
   readonly end: () => Promise<void>;
 }
@@ -43,7 +46,7 @@ export const helperStarter = (own: { command: string; args: string[] }): StartHe
     const timer = setTimeout(() => child.kill("SIGKILL"), EXIT_MS);
     await child.status.finally(() => clearTimeout(timer));
   };
-  return { connection: duplexOf(child.stdout, child.stdin), end };
+  return { connection: duplexOf(child.stdout, child.stdin), pid: child.pid, end };
 };
 
 export interface HelperRun {

@@ -27,6 +27,11 @@ export class IndexFiles {
     return wanted;
   }
 
+  /** A failure is ignored, because the file expires. */
+  async remove(own: string, key: string): Promise<void> {
+    await removeIndex(`${own}/outgoing/${key}`);
+  }
+
   async expire(own: string, nowMs: number): Promise<void> {
     for (const folder of [`${own}/outgoing`, ...this.#inMemory ? [this.#inMemory] : []]) {
       for (const name of namesIn(folder)) {
@@ -60,5 +65,9 @@ async function moveIndex(from: string, to: string): Promise<void> {
     using copy = await Deno.open(to + suffix);
     await copy.sync();
   }
-  for (const suffix of ["", "-journal"]) await Deno.remove(from + suffix).catch(() => {});
+  await removeIndex(from);
+}
+
+async function removeIndex(file: string): Promise<void> {
+  for (const suffix of ["", "-journal"]) await Deno.remove(file + suffix).catch(() => {});
 }

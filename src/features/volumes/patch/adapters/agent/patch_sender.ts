@@ -97,9 +97,8 @@ export class PatchSender {
     const answer = async (request: Request): Promise<object> => {
       switch (request.want) {
         case "notices":
-          return this.#watches.notices(key, request.identity);
         case "watch":
-          return { isNew: this.#watches.get(key)?.watch(request.paths) ?? false };
+          return this.#watches.answer(key, request);
         case "hold":
           hold = new Hold(quietly, signal);
           hold.ended.catch((error: unknown) => failed.abort(error));

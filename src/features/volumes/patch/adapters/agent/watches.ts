@@ -1,5 +1,5 @@
 /** The standing watches of a node: one for each set of data and each node that gets it. */
-import type { Notices } from "../jobs.ts";
+import type { Notices, WatchRequest } from "../jobs.ts";
 import { StandingWatch } from "./standing_watch.ts";
 
 /** Further data is walked whole. */
@@ -15,8 +15,13 @@ export class Watches {
     return this.#watches.get(key)?.watch;
   }
 
+  answer(key: string, request: WatchRequest): object {
+    if (request.want === "notices") return this.#notices(key, request.identity);
+    return { isNew: this.get(key)?.watch(request.paths) ?? false };
+  }
+
   /** Starts a new watch if necessary. Without an `identity`, the data needs none. */
-  notices(key: string, identity: string | undefined): Notices {
+  #notices(key: string, identity: string | undefined): Notices {
     const old = this.get(key);
     if (old?.isRefused && identity === old.identity) return NO_WATCH;
     if (old && (identity !== old.identity || !old.isOpen)) this.#end(key);

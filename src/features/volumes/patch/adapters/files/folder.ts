@@ -116,10 +116,11 @@ export class Folder {
     try {
       if (statusAt(pin, "", this.#pathOf(name))?.type !== "file") return undefined;
       const handle = cText(`/proc/self/fd/${pin}`);
-      const fd = libc.openat(AT_FDCWD, handle, OPEN.NO_ATIME | OPEN.CLOSE_ON_EXEC, 0);
-      if (this.#check(fd, name, [ERRNO.EPERM])) return this.#asFile(fd, name);
+      let fd = libc.openat(AT_FDCWD, handle, OPEN.NO_ATIME | OPEN.CLOSE_ON_EXEC, 0);
       // A network share may let only a file's owner keep its access time.
-      return this.#asFile(libc.openat(AT_FDCWD, handle, OPEN.CLOSE_ON_EXEC, 0), name);
+      if (fd === -ERRNO.EPERM) fd = libc.openat(AT_FDCWD, handle, OPEN.CLOSE_ON_EXEC, 0);
+      // On FUSE, a file that was removed meanwhile is gone even for its handle.
+      return fd === -ERRNO.ENOENT ? undefined : this.#asFile(fd, name);
     } finally {
       libc.close(pin);
     }

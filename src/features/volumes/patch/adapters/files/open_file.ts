@@ -28,6 +28,10 @@ export interface Range {
   readonly end: number;
 }
 
+export interface Run extends Range {
+  readonly isHole: boolean;
+}
+
 export class OpenFile {
   readonly #fd: number;
   readonly #path: BytePath;
@@ -88,6 +92,17 @@ export class OpenFile {
     return data ?? (end < holeEnd ? { start: end, end } : reported);
   }
 
+  /** Cuts a range into its data and its holes. */
+  *runsIn({ start, end }: Range): Generator<Run> {
+    for (let at = start; at < end;) {
+      const found = this.dataFrom(at) ?? { start: end, end };
+      const data = { start: Math.min(found.start, end), end: Math.min(found.end, end) };
+      if (at < data.start) yield { start: at, end: data.start, isHole: true };
+      yield { ...data, isHole: false };
+      at = data.end;
+    }
+  }
+
   #hasOnlyZeros({ start, end }: Range): boolean {
     const bytes = Buffer.alloc(end - start);
     this.read(bytes, start);
@@ -106,10 +121,14 @@ export class OpenFile {
     const [from, to] = [BigInt64Array.of(BigInt(start)), BigInt64Array.of(BigInt(start))];
     const count = libc.copy_file_range(other.#fd, from, this.#fd, to, BigInt(end - start), 0);
     const done = check(count, this.#path, CANNOT_COPY) ? count : 0;
-    if (start + done === end) return;
-    const rest = new Uint8Array(end - start - done);
-    other.read(rest, start + done);
-    this.write(rest, start + done);
+    if (start + done < end) this.readFrom(other, { start: start + done, end });
+  }
+
+  /** Like {@link copyFrom}, through this process's memory. */
+  readFrom(other: OpenFile, { start, end }: Range): void {
+    const bytes = new Uint8Array(end - start);
+    other.read(bytes, start);
+    this.write(bytes, start);
   }
 
   /** Makes this file a clone of the other. Returns false if the disk cannot. */
@@ -132,9 +151,9 @@ export class OpenFile {
   }
 }
 
-/** Cuts a range into pieces of at most `PIECE_BYTES`. */
-export function* piecesOf({ start, end }: Range): Generator<Range> {
-  for (let at = start; at < end; at += PIECE_BYTES) {
-    yield { start: at, end: Math.min(at + PIECE_BYTES, end) };
+/** Cuts a range into pieces of at most `bytes`. */
+export function* piecesOf({ start, end }: Range, bytes: number = PIECE_BYTES): Generator<Range> {
+  for (let at = start; at < end; at += bytes) {
+    yield { start: at, end: Math.min(at + bytes, end) };
   }
 }

@@ -57,6 +57,9 @@ export interface Row {
   readonly diskBytes: number;
 }
 
+/** The source's side of a row that only the target has told of. */
+export const UNREAD = { inode: "", stamp: "", isProven: 0, diskBytes: 0 } as const;
+
 /** How far an audit has come: the next entry, and the next block in it. */
 export interface Cursor {
   readonly path: BytePath;
@@ -109,10 +112,14 @@ export class CopyIndex {
     return found ? JSON.parse(found.json) : { token: "", cursors: [], auditedAtMs: 0 };
   }
 
-  commit(state: IndexState): void {
-    this.#run("delete from moreHashes where path not in (select path from entries)");
+  set state(state: IndexState) {
     this.#run("delete from state");
     this.#run("insert into state values (?)", JSON.stringify(state));
+  }
+
+  commit(state: IndexState): void {
+    this.#run("delete from moreHashes where path not in (select path from entries)");
+    this.state = state;
     this.#run("commit");
   }
 
@@ -241,8 +248,9 @@ export class CopyIndex {
   }
 
   /** Takes the first due path. A folder comes before what is in it. */
-  takeDue(): DuePath | undefined {
-    const [due] = this.#all<DuePath>("select * from due order by rank, path limit 1");
+  takeDue(fromRank: number = RANKS.folder): DuePath | undefined {
+    const query = "select * from due where rank >= ? order by rank, path limit 1";
+    const [due] = this.#all<DuePath>(query, fromRank);
     if (due) this.#run("delete from due where rank = ? and path = ?", due.rank, due.path);
     return due;
   }

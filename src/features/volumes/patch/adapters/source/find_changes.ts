@@ -6,7 +6,7 @@ import { type BytePath, bytePath } from "../../../disks/adapters/byte_paths.ts";
 import { mountsOf, notifies } from "../../../disks/adapters/file_systems.ts";
 import { openFiles } from "../../../freeze/adapters/writable_files.ts";
 import type { Notices } from "../jobs.ts";
-import { maybeRolledBack } from "./rollbacks.ts";
+import { maybeRolledBack, type NewestRows } from "./rollbacks.ts";
 import type { Source } from "./source.ts";
 import { markTouched, walkChanges } from "./walk_changes.ts";
 
@@ -19,30 +19,29 @@ const PATHS_PER_REQUEST = 500;
 export class ChangeFinder {
   readonly #source: Source;
   readonly #locals: readonly string[];
-  readonly #canWatch: boolean;
+  /** Whether the kernel reports all changes of the data. */
+  readonly canWatch: boolean;
   /** The entries that the walks have found, and that the agent may not watch yet. */
   readonly #watchable = new Set<BytePath>();
 
   constructor(source: Source) {
     this.#source = source;
     this.#locals = source.trees.roots.map(({ local }) => local);
-    this.#canWatch = this.#locals.every(notifies);
+    this.canWatch = this.#locals.every(notifies);
   }
 
   /** Where a ctime proves nothing, only a watch spares the reading of all files. */
   get wantsWatch(): boolean {
     const { provesByTime, index } = this.#source;
-    return this.#canWatch &&
+    return this.canWatch &&
       (provesByTime.includes(false) || index.hasAtLeast(MIN_WATCHED_ENTRIES));
   }
 
   /** Marks as due what a rollback has changed, in the parts for which only a watch vouches. */
-  async findRolledBack(): Promise<void> {
-    if (!this.#canWatch) return;
+  async findRolledBack(newest: readonly (NewestRows | undefined)[]): Promise<void> {
+    if (!this.canWatch) return;
     const source = this.#source;
-    const paths = source.provesByTime.flatMap((proves, part) =>
-      proves ? [] : maybeRolledBack(source, part)
-    );
+    const paths = newest.flatMap((rows, part) => rows ? maybeRolledBack(source, part, rows) : []);
     const onWatchable = (path: BytePath) => this.#watchable.add(path);
     await walkChanges({ source, takesAnyStamp: true, onWatchable }, paths);
   }

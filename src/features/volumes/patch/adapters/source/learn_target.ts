@@ -7,7 +7,7 @@ import { blocksIn, hashesOfBytes, NO_HASH } from "../files/blocks.ts";
 import { keyOfFacts } from "../files/status.ts";
 import { partOf } from "../files/trees.ts";
 import { Description, type Holdings, type Question } from "../messages.ts";
-import type { Row } from "./copy_index.ts";
+import { type Row, UNREAD } from "./copy_index.ts";
 import { newCopyName } from "./found_entry.ts";
 import { type Source, suspect } from "./source.ts";
 import { markTouched } from "./walk_changes.ts";
@@ -104,9 +104,6 @@ export function learn(source: Source, answer: Answer, copy?: string): boolean {
   }
   return !hasSameContent;
 }
-
-/** The source's side of a row that only the target has told of. */
-const UNREAD = { inode: "", stamp: "", isProven: 0, diskBytes: 0 } as const;
 
 function learnFolder(source: Source, path: BytePath, row: Row | undefined, facts: string): boolean {
   if (row?.facts === facts) return false;

@@ -5,7 +5,8 @@ import { Done } from "../messages.ts";
 import { Clones } from "./clones.ts";
 import { RANKS } from "./copy_index.ts";
 import type { ChangeFinder } from "./find_changes.ts";
-import { sendChanges } from "./send_changes.ts";
+import { sendChanges, type SendContent, type Sending } from "./send_changes.ts";
+import { baseOf, sendFile } from "./send_file.ts";
 import type { Source } from "./source.ts";
 
 /** After a longer live round, much can have changed again. */
@@ -31,7 +32,7 @@ export async function sendWhileUsed({ source, finder, checkRoom }: Rounds): Prom
   const atMs = await hold(source);
   await finder.findWhileLive();
   await checkRoom();
-  await sendChanges(source);
+  await sendChanges(source, liveSending(source));
   return { atMs, pauseMs: await release(source) };
 }
 
@@ -43,7 +44,7 @@ export async function sendWhileUnused({ source, finder }: Rounds): Promise<Momen
   const { index, trees } = source;
   const atMs = await hold(source);
   await finder.findWhileLive();
-  await sendChanges(source);
+  await sendChanges(source, liveSending(source));
   await finder.walk(await finder.notices(), { takesAnyStamp: true });
   for (let due; (due = index.takeDue());) {
     const isAsSent = due.rank === RANKS.folder &&
@@ -86,7 +87,7 @@ async function sendLive({ source, finder, checkRoom }: Rounds): Promise<void> {
     const wasWatched = finder.wantsWatch;
     await finder.findWhileLive();
     await checkRoom();
-    await sendChanges(source);
+    await sendChanges(source, liveSending(source));
     source.send({ kind: "sync" });
     await source.line.receive(Done);
     const tookMs = performance.now() - beganMs;
@@ -122,13 +123,24 @@ async function sendFrozen(
   const notices = await finder.notices();
   if (notices.watch === "lost" && !isLastTry) await thaw();
   await finder.walk(notices);
-  await sendChanges({ ...source, breathe }, clones);
+  const frozen = { ...source, breathe };
+  const sendContent: SendContent = async (entry, file) => {
+    if (await clones.maybeTake(entry, file)) return;
+    await sendFile(frozen, entry, { file, base: baseOf(source, entry), writesBack: false });
+  };
+  await sendChanges(frozen, { sendContent, isPaused: true });
   const isWhole = pauseMs === undefined;
   const moment = { atMs, pauseMs: await thaw(), isWhole };
   await clones.send();
   await finder.extendWatch();
   return moment;
 }
+
+const liveSending = (source: Source): Sending => ({
+  sendContent: (entry, file) =>
+    sendFile(source, entry, { file, base: baseOf(source, entry), writesBack: true }),
+  isPaused: false,
+});
 
 /** Has the agent keep the containers as quiet as the job says. Returns the time before that. */
 async function hold({ line }: Source): Promise<number> {

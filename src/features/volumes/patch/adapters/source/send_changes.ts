@@ -1,34 +1,46 @@
 /** Sends the orders that make the target's entries equal to the due ones, and updates the index. */
 import type { BytePath } from "../../../disks/adapters/byte_paths.ts";
+import type { OpenFile } from "../files/open_file.ts";
 import { keyOfFacts } from "../files/status.ts";
 import type { Status } from "../../../disks/adapters/file_status.ts";
 import { parentOf, partOf } from "../files/trees.ts";
-import type { Clones } from "./clones.ts";
 import { type DuePath, RANKS } from "./copy_index.ts";
 import { type FoundEntry, recordEntry, rowOf } from "./found_entry.ts";
-import { baseOf, sendFile, sendNames } from "./send_file.ts";
+import { baseOf, sendNames } from "./send_file.ts";
 import type { Source } from "./source.ts";
 import { isSettled } from "./stamp_proofs.ts";
 import { checkRoot } from "./walk_changes.ts";
 
-/** @param clones set during a freeze, in which no time is spent on what can wait */
-export async function sendChanges(source: Source, clones?: Clones): Promise<void> {
-  for (let due; (due = source.index.takeDue());) {
+/** Gives the target the content of a file, and notes that in the index. */
+export type SendContent = (entry: FoundEntry, file: OpenFile) => Promise<void>;
+
+export interface Sending {
+  readonly sendContent: SendContent;
+  /** Set while the app waits. No time is then spent on what only a later round needs. */
+  readonly isPaused: boolean;
+}
+
+/** @param fromRank leaves the due paths of lower ranks for a later call */
+export async function sendChanges(
+  source: Source,
+  sending: Sending,
+  fromRank: number = RANKS.folder,
+): Promise<void> {
+  for (let due; (due = source.index.takeDue(fromRank));) {
     await source.breathe();
-    await sendDue(source, due, clones);
+    await sendDue(source, due, sending);
   }
 }
 
 /** The entry can have changed since the walk, so only its present status counts. */
-async function sendDue(source: Source, due: DuePath, clones: Clones | undefined): Promise<void> {
-  const { trees, index } = source;
+async function sendDue(source: Source, due: DuePath, sending: Sending): Promise<void> {
+  const { trees } = source;
   const { path } = due;
   if (trees.isRoot(path)) checkRoot(source, path);
   if (!hasParent(source, path)) return;
   const status = trees.status(path);
   if (!status) return sendRemoval(source, due);
   const names = namesOf(source, path, status);
-  for (const name of names) index.markSent(name);
   const spot = trees.spotOf(path);
   // The next round finds a folder that has just been removed.
   if (!spot) return;
@@ -40,11 +52,11 @@ async function sendDue(source: Source, due: DuePath, clones: Clones | undefined)
   using file = folder.readFile(name);
   // The next round finds a file that has just been replaced.
   if (file?.status().id !== status.id) return;
-  if (await clones?.maybeTake(entry, file)) return;
-  // To prove a file takes a wait for its writes and a flush of its pages, which no freeze affords.
-  const mayProve = !clones && entry.isProven && source.provesByTime[partOf(path)]!;
+  markOthersSent(source, entry);
+  // To prove a file takes a wait for its writes and a flush of its pages, which no pause affords.
+  const mayProve = !sending.isPaused && entry.isProven && source.provesByTime[partOf(path)]!;
   const read = { ...entry, isProven: mayProve && await source.proofs.awaitWrites(status) };
-  await sendFile(source, read, { file, base: baseOf(source, entry), writesBack: !clones });
+  await sending.sendContent(read, file);
 }
 
 /** Whether the target has the folder of the path. If not, the next round finds both. */
@@ -59,6 +71,11 @@ function namesOf(source: Source, path: BytePath, { links, inode, id }: Status): 
   const isName = (name: BytePath) =>
     name === path || (hasParent(source, name) && trees.status(name)?.id === id);
   return [...new Set(candidates)].filter(isName);
+}
+
+/** Must wait until the entry is sure to be sent. Otherwise each other name gets its own turn. */
+function markOthersSent({ index }: Source, { names }: FoundEntry): void {
+  for (const name of names.slice(1)) index.markSent(name);
 }
 
 function sendRemoval({ index, send }: Source, due: DuePath): void {
@@ -78,6 +95,7 @@ function sendFolder({ index, send }: Source, entry: FoundEntry): void {
 
 function sendSpecial(source: Source, entry: FoundEntry): void {
   const { names, facts } = entry;
+  markOthersSent(source, entry);
   const base = baseOf(source, entry);
   if (base?.facts === keyOfFacts(facts) && sendNames(source, entry, base)) {
     return recordEntry(source, entry, { copy: base.copy });

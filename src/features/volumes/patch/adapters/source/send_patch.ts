@@ -2,7 +2,6 @@
 import { birthsIn } from "../../../content/data_facts.adapters.ts";
 import type { BytePath } from "../../../disks/adapters/byte_paths.ts";
 import { provesByTime } from "../../../disks/adapters/file_systems.ts";
-import { mountingOf } from "../../../disks/adapters/mountings.ts";
 import { parentsOf } from "../../../disks/adapters/parents.ts";
 import { partOf } from "../files/trees.ts";
 import type { SendJob } from "../jobs.ts";
@@ -12,8 +11,15 @@ import { audit, auditMsAfter, FIRST_CURSOR } from "./audit.ts";
 import { CopyIndex, type IndexState } from "./copy_index.ts";
 import { ChangeFinder } from "./find_changes.ts";
 import { learnDoubts } from "./learn_target.ts";
+import { newestRows } from "./rollbacks.ts";
 import { sendMoment, sendWhileUnused, sendWhileUsed } from "./rounds.ts";
-import { fileNameOf, type Source, sourceTrees, suspect } from "./source.ts";
+import {
+  distrustEarlierMountings,
+  fileNameOf,
+  type Source,
+  sourceTrees,
+  suspect,
+} from "./source.ts";
 import { StampProofs } from "./stamp_proofs.ts";
 
 /** A move that builds on a standby copy first audits it for at most this long. */
@@ -23,7 +29,6 @@ export async function sendPatch(job: SendJob, line: Line): Promise<void> {
   const beganMs = performance.now();
   const beganAtMs = Date.now();
   const locals = job.parts.map(({ path }) => Deno.realPathSync(path));
-  const mountings = locals.map((local) => mountingOf(local));
   const fileNames = locals.map(fileNameOf);
   using trees = sourceTrees(locals, fileNames);
   using index = new CopyIndex(job.index);
@@ -42,10 +47,10 @@ export async function sendPatch(job: SendJob, line: Line): Promise<void> {
   line.send({ fileNames });
   const holdings = await line.receive(Holdings);
   const audited = await learnTarget(source, job, holdings);
-  distrustEarlierMountings(source, mountings);
+  const mountings = distrustEarlierMountings(source);
 
   const finder = new ChangeFinder(source);
-  await finder.findRolledBack();
+  await finder.findRolledBack(newestRows(source));
   const busyFiles = async () => holdings.isFirst ? await largeOpenFiles(source, finder) : [];
   const checkRoom = async () => askForRoom(source, await busyFiles());
   const rounds = { source, finder, checkRoom };
@@ -61,16 +66,6 @@ export async function sendPatch(job: SendJob, line: Line): Promise<void> {
   source.send({ kind: "finish", token, busy, summary });
   await line.receive(Done);
   index.commit({ ...audited, token, wasIdle, mountings, beganAtMs });
-}
-
-/** Has all files of a part read again if its stamps are from before a boot, or an earlier mount. */
-function distrustEarlierMountings(source: Source, mountings: readonly string[]): void {
-  const known = source.index.state.mountings;
-  for (const [part, { path }] of source.trees.roots.entries()) {
-    if (known?.[part] === mountings[part]) continue;
-    source.index.distrustPart(part);
-    suspect(source, path);
-  }
 }
 
 /** Makes the index true where the target has doubts, and audits a slice of the rest. */

@@ -1,6 +1,7 @@
 /** What all steps of the source's helper share. */
 import { basename } from "node:path";
 import { type BytePath, bytePath } from "../../../disks/adapters/byte_paths.ts";
+import { mountingOf } from "../../../disks/adapters/mountings.ts";
 import { SINGLE_FILE } from "../../../disks/adapters/own_folder.ts";
 import { Trees } from "../files/trees.ts";
 import type { Line } from "../line.ts";
@@ -40,4 +41,20 @@ const MAX_SUSPECTS = 100_000;
 export function suspect({ suspects, trees }: Source, path: BytePath): void {
   if (suspects.size < MAX_SUSPECTS) suspects.add(path);
   else for (const root of trees.roots) suspects.add(root.path);
+}
+
+/**
+ * Has all files of a part read again if its stamps are from before a boot, or an earlier mount.
+ * Returns the present mountings, for the index.
+ */
+export function distrustEarlierMountings(source: Source): string[] {
+  const known = source.index.state.mountings;
+  return source.trees.roots.map(({ path, local }, part) => {
+    const mounting = mountingOf(local);
+    if (known?.[part] !== mounting) {
+      source.index.distrustPart(part);
+      suspect(source, path);
+    }
+    return mounting;
+  });
 }

@@ -4,14 +4,15 @@ import type { BytePath } from "../../../disks/adapters/byte_paths.ts";
 import type { Range } from "../files/open_file.ts";
 import type { Facts } from "../files/status.ts";
 import { partOf, Trees } from "../files/trees.ts";
-import { MIN_BUSY_BYTES, type OrderOf } from "../messages.ts";
+import { MIN_BUSY_BYTES, type Order, type OrderOf } from "../messages.ts";
 import { IncomingFile } from "./incoming_file.ts";
 import type { Difference, Lag } from "./lag.ts";
 import { DamagedTree, type TreeEdits } from "./tree_edits.ts";
 
-type Change = OrderOf<"folder" | "remove" | "link" | "special" | "begin" | "data" | "hole" | "end">;
+export type Change = Exclude<Order, OrderOf<"describe" | "room" | "sync" | "finish">>;
 
 const MAX_BUSY = 10_000;
+const NO_BYTES = new Uint8Array();
 
 export class OrderApplier {
   /** The large files of which the orders have changed a part. */
@@ -22,6 +23,7 @@ export class OrderApplier {
   readonly #origins: Trees;
   #file: IncomingFile | undefined;
 
+  /** @param lags for each part, or none if the trees have no older ones that must catch up */
   constructor(edits: TreeEdits, lags: readonly Lag[]) {
     this.#edits = edits;
     this.#lags = lags;
@@ -35,7 +37,7 @@ export class OrderApplier {
     this.#origins.forget();
   }
 
-  async apply(order: Change, bytes: Uint8Array<ArrayBuffer>): Promise<void> {
+  async apply(order: Change, bytes: Uint8Array<ArrayBuffer> = NO_BYTES): Promise<void> {
     const edits = this.#edits;
     switch (order.kind) {
       case "folder":
@@ -114,7 +116,7 @@ export class OrderApplier {
 
   #note(path: BytePath, difference: Difference): void {
     const part = partOf(path);
-    this.#lags[part]!.note(path.slice(`${part}`.length), difference);
+    this.#lags[part]?.note(path.slice(`${part}`.length), difference);
   }
 }
 

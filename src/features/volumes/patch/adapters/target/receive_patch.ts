@@ -1,5 +1,4 @@
 /** The job of a target's helper: one patch of the trees `next`, until they are on the disk. */
-import { FleetError } from "@/src/base/errors.ts";
 import { currentCopy } from "../../../copies/adapters/kept_copies.ts";
 import { flushBelowFuse } from "../../../disks/adapters/flushes.ts";
 import { Trees } from "../files/trees.ts";
@@ -12,16 +11,17 @@ import { Lag, writeLag } from "./lag.ts";
 import { type NextTree, prepareNext, shapeForFile } from "./next_tree.ts";
 import { Room } from "./room.ts";
 import { makeSpareTrees } from "./spare_trees.ts";
-import { DamagedTree, flushDisk, TreeEdits } from "./tree_edits.ts";
+import { DamagedTree, flushDisk, lockDirectory, TreeEdits } from "./tree_edits.ts";
 
 export async function receivePatch(job: ReceiveJob, line: Line): Promise<Received> {
   const { parts, isMove } = job;
   using stack = new DisposableStack();
-  for (const { directory } of parts) stack.use(lock(directory));
+  for (const { directory } of parts) stack.use(lockDirectory(directory));
   const trees = stack.use(
     new Trees(parts.map(({ directory }, i) => ({ path: `${i}`, local: `${directory}/next` }))),
   );
-  const edits = new TreeEdits(trees, new Room(parts), () => line.breathe());
+  const room = new Room(parts);
+  const edits = new TreeEdits(trees, room, () => line.breathe());
   // The previous copy stays as it is until the source has answered.
   const { fileNames } = await line.receive(Hello);
   const nexts: NextTree[] = [];
@@ -41,7 +41,8 @@ export async function receivePatch(job: ReceiveJob, line: Line): Promise<Receive
   };
   line.send(holdings);
 
-  const { token, summary, busy } = await applyOrders(edits, line, nexts).catch(async (error) => {
+  const applying = applyOrders({ edits, room }, line, nexts);
+  const { token, summary, busy } = await applying.catch(async (error) => {
     const isDamaged = error instanceof DamagedTree;
     const failed = nexts.map((next) => isDamaged ? { ...next, token: "" } : next);
     await saveLags(job, failed, false).catch(() => {});
@@ -60,7 +61,7 @@ export async function receivePatch(job: ReceiveJob, line: Line): Promise<Receive
 
 /** Returns the last order, with all files that are known to be busy. */
 async function applyOrders(
-  edits: TreeEdits,
+  { edits, room }: { readonly edits: TreeEdits; readonly room: Room },
   line: Line,
   nexts: readonly NextTree[],
 ): Promise<OrderOf<"finish">> {
@@ -71,7 +72,7 @@ async function applyOrders(
     if (order.kind === "describe") {
       for (const question of order.questions) await describeEntry(edits.trees, line, question);
     } else if (order.kind === "room" || order.kind === "sync") {
-      if (order.kind === "room") edits.room.checkAll(order.bytes);
+      if (order.kind === "room") room.checkAll(order.bytes);
       line.send({});
     } else {
       await applier.apply(order, order.bytes);
@@ -95,12 +96,4 @@ async function saveLags(
     const { isOpenEnded, differences } = lag;
     writeLag(parts[part]!.directory, { token, isFinished, isOpenEnded, differences });
   }
-}
-
-/** The helper of an agent that has died can still be at work for a moment. */
-function lock(directory: string): Disposable {
-  const folder = Deno.openSync(directory);
-  if (folder.tryLockSync(true)) return folder;
-  folder.close();
-  throw new FleetError("unavailable", `an earlier copy still writes to ${directory}: try again`);
 }

@@ -17,6 +17,9 @@ export const ENTRY_BYTES = 4_096;
 /** The inodes that stay free: this share of a disk's, up to this number. */
 const INODE_RESERVE = { share: 0.05, most: 10_000 };
 
+/** What must agree before a tree grows. */
+export type RoomGuard = Pick<Room, "take" | "check">;
+
 export class Room {
   readonly #parts: readonly ReceivedPart[];
   /** For each part, what may be written before the next measurement. */

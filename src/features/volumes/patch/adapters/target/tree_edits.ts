@@ -9,7 +9,7 @@ import { Folder } from "../files/folder.ts";
 import { type OpenFile, piecesOf, type Range } from "../files/open_file.ts";
 import type { Facts } from "../files/status.ts";
 import { partOf, type Spot, type Trees } from "../files/trees.ts";
-import { ENTRY_BYTES, type Room } from "./room.ts";
+import { ENTRY_BYTES, type RoomGuard } from "./room.ts";
 
 /** An entry that an order counts on is not there. So the source's index is wrong about the tree. */
 export class DamagedTree extends FleetError {
@@ -20,10 +20,10 @@ export class DamagedTree extends FleetError {
 
 export class TreeEdits {
   readonly trees: Trees;
-  readonly room: Room;
+  readonly room: RoomGuard;
   readonly breathe: () => Promise<void>;
 
-  constructor(trees: Trees, room: Room, breathe: () => Promise<void>) {
+  constructor(trees: Trees, room: RoomGuard, breathe: () => Promise<void>) {
     this.trees = trees;
     this.room = room;
     this.breathe = breathe;
@@ -103,19 +103,16 @@ export class TreeEdits {
   async copyData(
     original: OpenFile,
     { file, path }: { readonly file: OpenFile; readonly path: BytePath },
-    { start, end }: Range,
+    range: Range,
     onHole?: (hole: Range) => void,
   ): Promise<void> {
-    for (let at = start; at < end;) {
-      const found = original.dataFrom(at) ?? { start: end, end };
-      const data = { start: Math.min(found.start, end), end: Math.min(found.end, end) };
-      if (at < data.start) onHole?.({ start: at, end: data.start });
-      for (const piece of piecesOf(data)) {
+    for (const run of original.runsIn(range)) {
+      if (run.isHole) onHole?.(run);
+      for (const piece of run.isHole ? [] : piecesOf(run)) {
         this.room.take(partOf(path), piece.end - piece.start);
         file.copyFrom(original, piece);
         await this.breathe();
       }
-      at = data.end;
     }
   }
 }
@@ -123,4 +120,12 @@ export class TreeEdits {
 export async function flushDisk(directory: string): Promise<void> {
   using folder = Folder.at(directory);
   if (!await folder.flushDisk()) throw notOnDisk(directory);
+}
+
+/** The helper of an agent that has died can still be at work for a moment. */
+export function lockDirectory(directory: string): Disposable {
+  const folder = Deno.openSync(directory);
+  if (folder.tryLockSync(true)) return folder;
+  folder.close();
+  throw new FleetError("unavailable", `an earlier copy still writes to ${directory}: try again`);
 }
