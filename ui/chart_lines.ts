@@ -75,7 +75,7 @@ export type Point = readonly [x: number, y: number | null];
  * along the bottom, so that it can be filled.
  */
 export function linePath(points: readonly Point[], { steps = false, area = false } = {}): string {
-  const round = (share: number) => Math.round(share * 1000);
+  const round = (fraction: number) => Math.round(fraction * 1000);
   let path = "";
   let last = 0;
   let open = false;

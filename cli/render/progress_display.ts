@@ -69,7 +69,7 @@ export function lineText(line: ProgressLine, columns: number): string {
 function bar(line: ProgressLine, room: number): string {
   const width = Math.min(BAR_WIDTH, room);
   if (width < MIN_BAR_WIDTH) return "";
-  const share = Math.min(1, Math.max(0, (line.step ?? 0) / (line.steps || 1)));
-  const filled = Math.floor(share * 100 * width / 100);
+  const fraction = Math.min(1, Math.max(0, (line.step ?? 0) / (line.steps || 1)));
+  const filled = Math.floor(fraction * 100 * width / 100);
   return `[${"=".repeat(filled)}>${" ".repeat(Math.max(0, width - filled))}] `;
 }

@@ -93,7 +93,7 @@ export function Dot({ tone, label }: { tone: string; label?: string }) {
 export function Bar(
   { value, of, label, tone = "idle" }: { value: number; of: number; label: string; tone?: string },
 ) {
-  const share = of > 0 ? Math.min(1, value / of) : 0;
+  const fraction = of > 0 ? Math.min(1, value / of) : 0;
   return (
     <span class={`bar-row of-${tone}`}>
       <span
@@ -105,7 +105,7 @@ export function Bar(
         aria-valuenow={value}
         aria-valuetext={label}
       >
-        <span class={`bar-fill tone-${tone}`} style={{ width: `${share * 100}%` }} />
+        <span class={`bar-fill tone-${tone}`} style={{ width: `${fraction * 100}%` }} />
       </span>
       <span class="bar-label">{label}</span>
     </span>

@@ -33,8 +33,10 @@ export function Chart(
   const top = topOf(highest, counting);
   const marks = valueMarks(top, counting);
   const path = (line: readonly (number | null)[], area = false) => {
-    const share = (value: number | null | undefined) => value == null ? null : value / top;
-    const points = times.map((time, i) => [(time - from) / (to - from), share(line[i])] as const);
+    const fraction = (value: number | null | undefined) => value == null ? null : value / top;
+    const points = times.map((time, i) =>
+      [(time - from) / (to - from), fraction(line[i])] as const
+    );
     return linePath(points, { steps, area });
   };
   return (

@@ -17,16 +17,17 @@ export function judgeDisks(paths: readonly string[], faults: Faults): void {
   const [fullest] = paths.flatMap((path) => {
     try {
       const { free, total } = disk(path);
-      return total > 0 ? { path, share: free / total } : [];
+      return total > 0 ? { path, fraction: free / total } : [];
     } catch {
       // The engine's folder can be on another machine.
       return [];
     }
-  }).sort((a, b) => a.share - b.share);
+  }).sort((a, b) => a.fraction - b.fraction);
   if (!fullest) return;
   for (const [kind, limit] of [["disk-low", LOW_DISK], ["disk-full", FULL_DISK]] as const) {
-    if (fullest.share < limit) faults.note(kind, `${fullest.path} fell below ${limit * 100}% free`);
-    else if (fullest.share >= limit + MARGIN) faults.end(kind);
+    if (fullest.fraction < limit) {
+      faults.note(kind, `${fullest.path} fell below ${limit * 100}% free`);
+    } else if (fullest.fraction >= limit + MARGIN) faults.end(kind);
   }
 }
 

@@ -19,7 +19,7 @@ import {
 import { disk } from "./machine.ts";
 
 /** Requests within this time share one measurement. */
-const SHARE_MS = 3_000;
+const REUSE_MS = 3_000;
 /** CPU time is counted over this span, unless the request is in a hurry. */
 const LEAST_SPAN_MS = 1_000;
 const MAX_SPAN_MS = 15_000;
@@ -51,7 +51,7 @@ export class UsageMeter {
   /** @param isQuick accepts the average of the CPU since the last counters, and does not wait */
   now(isQuick: boolean): Promise<NodeUsage> {
     const [last, atMs] = [this.#last, this.#options.clock.monotonic()];
-    if (last && atMs - last.atMs < SHARE_MS && (isQuick || !last.isQuick)) return last.usage;
+    if (last && atMs - last.atMs < REUSE_MS && (isQuick || !last.isQuick)) return last.usage;
     this.#last = { atMs, isQuick, usage: this.#measure(isQuick) };
     return this.#last.usage;
   }

@@ -7,7 +7,7 @@ import { messageOf } from "../../base/errors.ts";
 
 /** Several times what the log grows between two snapshots. After a snapshot, it reuses its room. */
 const MAX_BYTES = 64 * 1024 * 1024;
-const MAX_SHARE_OF_DISK = 1 / 16;
+const MAX_FRACTION_OF_DISK = 1 / 16;
 /** The app that fills the disk takes all room that a write leaves, so slices begin small. */
 const FIRST_SLICE_BYTES = 32 * 1024;
 const O_WRONLY_CREAT_CLOEXEC = 0o2000101;
@@ -50,7 +50,7 @@ export function ensureReserve(folder: string): void {
     const { bavail, blocks, bsize } = statfsSync(folder);
     const held = heldBytes(path);
     const wanted = Math.floor(
-      Math.min(MAX_BYTES, blocks * bsize * MAX_SHARE_OF_DISK, (bavail * bsize + held) / 2),
+      Math.min(MAX_BYTES, blocks * bsize * MAX_FRACTION_OF_DISK, (bavail * bsize + held) / 2),
     );
     if (wanted > held) allocate(path, wanted);
   } catch {

@@ -2,8 +2,8 @@ import type { Clock } from "../../base/clock.ts";
 
 const MIB = 1024 * 1024;
 export const LOOK_EVERY_MS = 30_000;
-/** An agent that uses more than this share of a core is busy, and a pause would delay requests. */
-const BUSY_SHARE = 0.05;
+/** An agent that uses more than this fraction of a core is busy, and a pause would delay requests. */
+const BUSY_FRACTION = 0.05;
 /** A longer pause is slow: a leader that is blocked can lose the lead. */
 const QUICK_PAUSE_MS = 250;
 /** Less growth since the last collection is not worth any work. */
@@ -47,7 +47,7 @@ export function releaseSpareMemory(clock: Clock, memory: ProcessMemory = ownMemo
     keptBytes = memory.residentBytes();
   };
   const look = (): void => {
-    const mayPause = !isSlow && memory.cpuMs() - cpuMs < LOOK_EVERY_MS * BUSY_SHARE;
+    const mayPause = !isSlow && memory.cpuMs() - cpuMs < LOOK_EVERY_MS * BUSY_FRACTION;
     if (hasGrownBy(WORTH_BYTES)) memory.trim();
     if (mayPause && (!wasThorough || hasGrownBy(WORTH_BYTES))) collect(true);
     else if (hasGrownBy(MAX_GROWTH_BYTES)) collect(false);

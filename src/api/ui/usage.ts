@@ -66,9 +66,9 @@ function numbersOf(stats: ContainerStats) {
   const { cpu_stats: now, precpu_stats: before } = stats;
   const used = (now?.cpu_usage?.total_usage ?? 0) - (before?.cpu_usage?.total_usage ?? 0);
   const passed = (now?.system_cpu_usage ?? 0) - (before?.system_cpu_usage ?? 0);
-  const share = passed > 0 && used > 0 ? used / passed : 0;
+  const fraction = passed > 0 && used > 0 ? used / passed : 0;
   return {
-    cpus: Math.round(share * (now?.online_cpus ?? 1) * 1e9),
+    cpus: Math.round(fraction * (now?.online_cpus ?? 1) * 1e9),
     memory: memoryOf(stats),
   };
 }

@@ -1,6 +1,6 @@
 /** A renewal is due between these fractions of the certificate's life, as in SwarmKit. */
-const EARLIEST_SHARE = 0.5;
-const LATEST_SHARE = 0.8;
+const EARLIEST_FRACTION = 0.5;
+const LATEST_FRACTION = 0.8;
 /**
  * The delay after a failed renewal begins at `FIRST_RETRY_MS` and doubles up to `LAST_RETRY_MS`.
  */
@@ -42,8 +42,8 @@ export function earlySentence({ notBeforeMs }: Life, nowMs: number): string {
  * @returns wall-clock time in milliseconds; may be in the past
  */
 export function renewalTime({ notBeforeMs, notAfterMs }: Life, random: number): number {
-  const share = EARLIEST_SHARE + random * (LATEST_SHARE - EARLIEST_SHARE);
-  return notBeforeMs + (notAfterMs - notBeforeMs) * share;
+  const fraction = EARLIEST_FRACTION + random * (LATEST_FRACTION - EARLIEST_FRACTION);
+  return notBeforeMs + (notAfterMs - notBeforeMs) * fraction;
 }
 
 /** How long to wait after `failures` failed renewals (at least 1), in milliseconds. */

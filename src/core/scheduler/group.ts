@@ -23,10 +23,10 @@ export interface Placed {
 type Choice = (tree: SpreadTree) => Candidate | undefined;
 
 /**
- * A group takes at most this share of the nodes from the queue. Ranking all nodes at once costs
+ * A group takes at most this fraction of the nodes from the queue. Ranking all nodes at once costs
  * less per node, so it is faster for a group that needs more.
  */
-const MAX_QUEUE_SHARE = 1 / 16;
+const MAX_QUEUE_FRACTION = 1 / 16;
 
 /**
  * Places the tasks of one service and spec version. Each node is filtered and ranked at most once;
@@ -187,7 +187,7 @@ export class PlacementGroup {
       const next = this.#queue?.first;
       if (!next || (best && !isBetter(next, best))) return best;
       this.#queue!.remove(next);
-      if (++this.#takenFromQueue > MAX_QUEUE_SHARE * this.#infos.length) this.#rankAll(tree);
+      if (++this.#takenFromQueue > MAX_QUEUE_FRACTION * this.#infos.length) this.#rankAll(tree);
       else this.#ensureRanked(tree, next.order);
     }
   }

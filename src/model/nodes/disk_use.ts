@@ -1,7 +1,7 @@
 /** A node's report on what fills its disks. */
 import { type Infer, int, list, obj, oneOf, opt, str } from "../json.ts";
 
-/** A disk is low, or full, when less than this share of it is free. */
+/** A disk is low, or full, when less than this fraction of it is free. */
 export const LOW_DISK = 0.1;
 export const FULL_DISK = 0.02;
 

@@ -9,19 +9,19 @@ import type { View } from "../../../model/view.ts";
 import type { CopiedSet } from "../failover/copied_sets.ts";
 import { mayBeReplaced } from "../jobs/reservation.ts";
 
-/** The shares of the time that copies may take, with an interval of a minute or more. */
-const MAX_FROZEN_SHARE = 0.03;
-const MAX_WORK_SHARE = 0.1;
+/** The fractions of the time that copies may take, with an interval of a minute or more. */
+const MAX_FROZEN_FRACTION = 0.03;
+const MAX_WORK_FRACTION = 0.1;
 /** A person who chooses a shorter interval than this allows a larger share, in proportion. */
-const SHARE_PERIOD_MS = 60_000;
+const FRACTION_PERIOD_MS = 60_000;
 /** The promise allows a copy to be half an interval late, within these limits. */
 const MIN_SLACK_MS = 10_000;
 const MAX_SLACK_MS = 30_000;
 
 /** What early copies may write to one machine. That is 9 TiB in five years, for an SD card. */
 const MAX_WEAR_BYTES_PER_MS = 5 * 1024 ** 3 / (24 * 3_600_000);
-/** Early copies are under way for at most this share of the time, even on a slow link. */
-const MAX_LINK_SHARE = 0.5;
+/** Early copies are under way for at most this fraction of the time, even on a slow link. */
+const MAX_LINK_FRACTION = 0.5;
 /** Any copy writes its notes and an entry of the managers' log, and calls both nodes. */
 const BASE_BYTES = 64 * 1024;
 const BASE_WORK_MS = 100;
@@ -89,10 +89,10 @@ function earlyIntervalMs(
 ): number {
   const writtenBytes = IsIdle ? 0 : BASE_BYTES + TREES * SentBytes;
   const restMs = Math.max(
-    targetCount * FrozenMs / MAX_FROZEN_SHARE,
-    targetCount * setCount * (BASE_WORK_MS + WorkMs) / MAX_WORK_SHARE,
+    targetCount * FrozenMs / MAX_FROZEN_FRACTION,
+    targetCount * setCount * (BASE_WORK_MS + WorkMs) / MAX_WORK_FRACTION,
     setCount * writtenBytes / MAX_WEAR_BYTES_PER_MS,
-    TookMs / MAX_LINK_SHARE,
+    TookMs / MAX_LINK_FRACTION,
   );
   const steps = Math.ceil(restMs / INTERVAL_STEP_MS);
   return Math.max(MIN_EVERY_MS, steps * INTERVAL_STEP_MS);
@@ -146,9 +146,9 @@ function restAfter(
   { frozenMs, workMs }: { readonly frozenMs: number; readonly workMs: number },
   targetCount: number,
 ): CopyStretch {
-  const scale = targetCount * Math.min(1, chosenMs / SHARE_PERIOD_MS);
-  const forFreezeMs = Math.round(scale * frozenMs / MAX_FROZEN_SHARE);
-  const forWorkMs = Math.round(scale * workMs / MAX_WORK_SHARE);
+  const scale = targetCount * Math.min(1, chosenMs / FRACTION_PERIOD_MS);
+  const forFreezeMs = Math.round(scale * frozenMs / MAX_FROZEN_FRACTION);
+  const forWorkMs = Math.round(scale * workMs / MAX_WORK_FRACTION);
   return forFreezeMs >= forWorkMs
     ? { Cause: "freeze", CostMs: frozenMs, EveryMs: forFreezeMs }
     : { Cause: "work", CostMs: workMs, EveryMs: forWorkMs };

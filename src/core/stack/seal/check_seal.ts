@@ -29,7 +29,13 @@ import { STACK_LABEL } from "../naming.ts";
 import { whyNotSealable } from "./host_needs.ts";
 import { isLocalEntry } from "./own_address.ts";
 import { attractsVisitors, OPT_OUTS, sendsLogs } from "./seal.ts";
-import { isMeetingPlace, isOwnData, isShare, SHARE_SUFFIX, writtenMounts } from "./own_mounts.ts";
+import {
+  isMeetingPlace,
+  isNetworkShare,
+  isOwnData,
+  NETWORK_SHARE_SUFFIX,
+  writtenMounts,
+} from "./own_mounts.ts";
 
 /**
  * Checks the new spec of the service `id`, if that service is a clone's or becomes one.
@@ -81,7 +87,7 @@ function foreignData(view: View, clone: Clone, spec: ServiceSpec): string | unde
   const container = spec.TaskTemplate?.ContainerSpec;
   const written = writtenMounts(container);
   const isForeign = (source: string): boolean => {
-    if (isCopied(clone, source) || source.endsWith(SHARE_SUFFIX)) return true;
+    if (isCopied(clone, source) || source.endsWith(NETWORK_SHARE_SUFFIX)) return true;
     // The engine gives the anonymous volumes of the clone's own containers such names.
     return isAnonymous(source)
       ? isMountedElsewhere(view, clone, source)
@@ -92,7 +98,7 @@ function foreignData(view: View, clone: Clone, spec: ServiceSpec): string | unde
   const relabelled = labelEntries(container?.Labels, RELABEL_LABEL);
   for (const mount of mountsOf(spec)) {
     const { Source = "", Target = "", ReadOnly, BindOptions = {} } = mount;
-    if (isShare(mount) && !(ReadOnly && Source.endsWith(SHARE_SUFFIX))) {
+    if (isNetworkShare(mount) && !(ReadOnly && Source.endsWith(NETWORK_SHARE_SUFFIX))) {
       return `mounts storage outside the clone at ${Target}`;
     }
     if (!ReadOnly || isOwnData(clone, Source) || mount.Type === "image") continue;

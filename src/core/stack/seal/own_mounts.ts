@@ -14,7 +14,7 @@ import { STACK_LABEL } from "../naming.ts";
  * Ends the name of a volume that shows a network share. An engine keeps a volume's options, so a
  * later writable mount under the same name would write to the share.
  */
-export const SHARE_SUFFIX = ".read-only";
+export const NETWORK_SHARE_SUFFIX = ".read-only";
 
 /** Programs exchange sockets here, or leave files that no clone needs. A clone gets empty ones. */
 const MEETING_PLACES =
@@ -33,7 +33,7 @@ export function asBind({ VolumeOptions, ...mount }: Mount): Mount | undefined {
 }
 
 /** Whether a volume has a driver or options that lead to storage outside the volume. */
-export function isShare({ VolumeOptions }: Mount): boolean {
+export function isNetworkShare({ VolumeOptions }: Mount): boolean {
   const { Name = "", Options = {} } = VolumeOptions?.DriverConfig ?? {};
   if (Name !== "" && Name !== "local") return true;
   return Object.keys(Options).length > 0 && Options["type"] !== "tmpfs";
@@ -77,24 +77,24 @@ function ownBind(clone: Clone, given: Mount, needsOwn: boolean): Mount {
 
 function ownVolume(clone: Clone, mount: Mount, needsOwn: boolean): Mount {
   const { Source = "", VolumeOptions: { DriverConfig, Labels = {}, ...options } = {} } = mount;
-  const kept = DriverConfig && !isShare(mount) ? { DriverConfig } : {};
+  const kept = DriverConfig && !isNetworkShare(mount) ? { DriverConfig } : {};
   if (Source === "") {
-    if (!isShare(mount)) return mount;
+    if (!isNetworkShare(mount)) return mount;
     return { ...mount, VolumeOptions: { ...options, Labels } };
   }
   const name = isOwnData(clone, Source) ? Source : ownDataName(clone, Source);
   const isOfStack = Source.startsWith(`${clone.Of}_`) || name === Source;
   const ownLabels = { ...volumeLabels(Labels), [STACK_LABEL]: clone.Name };
-  if (needsOwn || (isOfStack && !isShare(mount))) {
+  if (needsOwn || (isOfStack && !isNetworkShare(mount))) {
     return { ...mount, Source: name, VolumeOptions: { ...options, ...kept, Labels: ownLabels } };
   }
   // Without `NoCopy`, the engine fills an empty volume from the image, also for a read-only mount.
   const unfilled = { ...options, NoCopy: true };
   // The clone's label would let `stack rm --volumes` remove the original's volume.
-  if (!isShare(mount)) return { ...mount, VolumeOptions: unfilled };
+  if (!isNetworkShare(mount)) return { ...mount, VolumeOptions: unfilled };
   return {
     ...mount,
-    Source: name.endsWith(SHARE_SUFFIX) ? name : name + SHARE_SUFFIX,
+    Source: name.endsWith(NETWORK_SHARE_SUFFIX) ? name : name + NETWORK_SHARE_SUFFIX,
     VolumeOptions: { ...unfilled, DriverConfig: DriverConfig!, Labels: ownLabels },
   };
 }

@@ -45,7 +45,7 @@ const USES: Readonly<Record<UseKind, { readonly title: string; readonly way: str
   },
 };
 
-/** A use is named from this share of the used space on, and gets advice from the second share on. */
+/** A use is named from this fraction of the used space on, and gets advice from the second fraction on. */
 const [NAMED, ADVISED] = [0.01, 0.1];
 
 const disksOf = ({ Disks, Engine }: DiskReport): Disk[] =>
@@ -85,7 +85,7 @@ function explain(all: readonly DiskUse[]): { what: string; ways: string[] } {
   const uses = all.filter(({ Kind }) => Object.hasOwn(USES, Kind))
     .sort((a, b) => (b.Bytes ?? 0) - (a.Bytes ?? 0));
   const total = uses.reduce((sum, { Bytes = 0 }) => sum + Bytes, 0);
-  const from = (share: number) => uses.filter(({ Bytes = 0 }) => Bytes > share * total);
+  const from = (fraction: number) => uses.filter(({ Bytes = 0 }) => Bytes > fraction * total);
   const named = from(NAMED).map(({ Kind, Bytes = 0, Largest }) => {
     const isOfPerson = ["logs", "containers", "volumes", "stacks"].includes(Kind);
     const size = Bytes < 1e9 ? `${Math.round(Bytes / 1e6)} MB` : gigabytes(Bytes);

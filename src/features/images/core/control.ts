@@ -71,7 +71,7 @@ export function putImage(
       `the cluster has ${MAX_IMAGES} images already: remove some with fleet image prune`,
     );
   }
-  if (node.Role === "worker") checkShare(tx, node);
+  if (node.Role === "worker") checkQuota(tx, node);
   const id = newId();
   tx.create("image", { ID: id, ...stored, Tags: tags, Nodes: [nodeId], PushedOn: nodeId });
   return { id };
@@ -88,7 +88,7 @@ function checkImage({ Name, Digest, MediaType, Tag, Blobs, Manifests }: PushedIm
   if (!isFine) throw new FleetError("invalid", "a node reported a malformed image");
 }
 
-function checkShare(view: View, node: Node): void {
+function checkQuota(view: View, node: Node): void {
   let own = 0;
   for (const { PushedOn } of view.all("image")) if (PushedOn === node.ID) own++;
   if (own < MAX_OF_WORKER) return;

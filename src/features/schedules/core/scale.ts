@@ -134,9 +134,9 @@ function wantedReplicas(
   const wishes = targets.map(({ resource, target, perTask }) => {
     const sum = uses.reduce((total, use) => total + (use[FIELDS[resource]] ?? 0), 0);
     const needed = sum / perTask;
-    const share = Math.round(sum / uses.length / perTask * target);
+    const usedPerTask = Math.round(sum / uses.length / perTask * target);
     const verb = resource === "requests" ? "are" : "is";
-    const [use, wish] = [share, target].map((amount) => amountText(resource, amount));
+    const [use, wish] = [usedPerTask, target].map((amount) => amountText(resource, amount));
     const why = `${resource} ${verb} at ${use}, target ${wish}`;
     const isNear = (count: number) => Math.abs(count / now - 1) <= TOLERANCE;
     if (needed > now) return { replicas: isNear(needed) ? now : Math.ceil(needed), why };

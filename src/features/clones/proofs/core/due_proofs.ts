@@ -29,11 +29,11 @@ const RETRY_MS = DAY_MS - 4 * HOUR_MS;
 const FRESH_MS = 6 * HOUR_MS;
 /** After this time without a proof, an app with rare backups is proven at any hour. */
 const OVERDUE_MS = 9 * DAY_MS;
-/** Proofs get this share of the checks' daily limit on reading. */
-const SHARE_OF_LIMIT = 0.5;
+/** Proofs get this fraction of the checks' daily limit on reading. */
+const FRACTION_OF_LIMIT = 0.5;
 
 const dailyBytesOf = (view: View): number =>
-  SHARE_OF_LIMIT * (storedChecks(view)?.DailyBytes ?? DAILY_BYTES);
+  FRACTION_OF_LIMIT * (storedChecks(view)?.DailyBytes ?? DAILY_BYTES);
 
 /** Whether the app runs, has a backup schedule, and has not turned its proofs off. */
 function getsProofs(view: View, stack: string): boolean {

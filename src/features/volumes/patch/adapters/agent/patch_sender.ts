@@ -13,8 +13,8 @@ import { Watches } from "./watches.ts";
 
 /** Is part of an index's name, so that no helper opens one with other tables or blocks. */
 const INDEX_FORMAT = 1;
-/** The orders of a freeze may take this share of the machine's memory, within these limits. */
-const SPOOL = { share: 1 / 16, leastBytes: 64 * 1024 * 1024, mostBytes: 512 * 1024 * 1024 };
+/** The orders of a freeze may take this fraction of the machine's memory, within these limits. */
+const SPOOL = { fraction: 1 / 16, leastBytes: 64 * 1024 * 1024, mostBytes: 512 * 1024 * 1024 };
 
 export interface OutgoingPatch extends Pick<SendJob, "parts" | "quiet"> {
   /** The id of the target. */
@@ -128,6 +128,6 @@ function indexKey(paths: readonly string[], { to, as }: Pick<OutgoingPatch, "to"
 
 const usualSpoolBytes = (): number =>
   Math.min(
-    Math.max(SPOOL.share * Deno.systemMemoryInfo().total, SPOOL.leastBytes),
+    Math.max(SPOOL.fraction * Deno.systemMemoryInfo().total, SPOOL.leastBytes),
     SPOOL.mostBytes,
   );

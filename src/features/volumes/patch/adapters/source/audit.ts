@@ -10,8 +10,8 @@ import type { Cursor } from "./copy_index.ts";
 import { askTarget, learn, learnDoubts, MAX_QUESTIONS } from "./learn_target.ts";
 import { type Source, suspect } from "./source.ts";
 
-/** The share of the time since the last audit that the next one takes, and its limits. */
-const SHARE = 0.005;
+/** The fraction of the time since the last audit that the next one takes, and its limits. */
+const FRACTION = 0.005;
 const LEAST_MS = 50;
 const MOST_MS = 10_000;
 /** The time is checked after each request for so many blocks. */
@@ -20,7 +20,7 @@ const REQUEST_BLOCKS = 16 * 1024 * 1024 / BLOCK_BYTES;
 export const FIRST_CURSOR: Cursor = { path: "", block: 0 };
 
 export const auditMsAfter = (elapsedMs: number): number =>
-  Math.min(Math.max(SHARE * elapsedMs, LEAST_MS), MOST_MS);
+  Math.min(Math.max(FRACTION * elapsedMs, LEAST_MS), MOST_MS);
 
 interface Audit {
   readonly from: Cursor;

@@ -14,8 +14,8 @@ const STEP_BYTES = 4 * 1024 * 1024;
 const SMALL_BYTES = 8 * 1024 * 1024;
 /** What an entry takes without its content, at most. */
 export const ENTRY_BYTES = 4_096;
-/** The inodes that stay free: this share of a disk's, up to this number. */
-const INODE_RESERVE = { share: 0.05, most: 10_000 };
+/** The inodes that stay free: this fraction of a disk's, up to this number. */
+const INODE_RESERVE = { fraction: 0.05, most: 10_000 };
 
 /** What must agree before a tree grows. */
 export type RoomGuard = Pick<Room, "take" | "check">;
@@ -77,5 +77,5 @@ export class Room {
 /** A disk without a fixed number of inodes, such as Btrfs, reports none at all. */
 function lacksInodes(directory: string): boolean {
   const { files, ffree } = statfsSync(directory);
-  return ffree < Math.min(INODE_RESERVE.share * files, INODE_RESERVE.most);
+  return ffree < Math.min(INODE_RESERVE.fraction * files, INODE_RESERVE.most);
 }
