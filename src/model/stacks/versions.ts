@@ -13,7 +13,7 @@ export type VersionCause = Infer<typeof VersionCause>;
 /**
  * The results of a deployment. Each one but `deploying` is a "verdict". `converged` is success.
  * `aborted`: a build failed or the file was refused, so nothing changed. `replaced`: the next
- * deployment came before a verdict.
+ * deployment came before a verdict. `interrupted`: the stack was taken down before a verdict.
  */
 export const RESULTS = [
   "deploying",
@@ -21,6 +21,7 @@ export const RESULTS = [
   "failed",
   "aborted",
   "replaced",
+  "interrupted",
   "cancelled",
 ] as const;
 export type DeploymentResult = typeof RESULTS[number];

@@ -485,6 +485,14 @@ Deno.test("judge: down does not wait for a node that is down", async () => {
   }
 });
 
+Deno.test("judge: a down before the verdict interrupts the deployment", async () => {
+  await using world = await StackWorld.start();
+  await world.deploy(web("app:1"), UP);
+  await world.client.down("shop");
+  await world.pass(300);
+  assert.deepEqual(await history(world), ["interrupted"]);
+});
+
 Deno.test("judge: down fails if a task does not stop, and a deployment replaces it", async () => {
   await using world = await StackWorld.start();
   world.programs["app:1"] = () => ({ stop: 200 });

@@ -89,6 +89,8 @@ function deployment({ Number, Result, Services = [] }: News, by: string): string
       return `${subject} failed before it changed anything`;
     case "replaced":
       return `${subject} was replaced by the next one`;
+    case "interrupted":
+      return `${subject} had no result yet when the app was taken down`;
     case "cancelled":
       return `${subject} was cancelled`;
     default:
@@ -102,6 +104,7 @@ const ENDINGS: Readonly<Record<DeploymentResult, string>> = {
   failed: ", and has failed",
   aborted: ", and failed before it changed anything",
   replaced: ", and was replaced by the next one",
+  interrupted: ", and had no result yet when the app was taken down",
   cancelled: ", and was cancelled",
 };
 

@@ -42,7 +42,7 @@ export function openDeployment(
   record: NewDeployment,
   Data: readonly StackData[] = [],
 ): Deployment {
-  endLastDeployment(tx, record.Stack);
+  endLastDeployment(tx, record);
   if (record.Step !== "stop") endRemoval(tx, record.Stack);
   storeStack(tx, record.Stack, { Data, Current: record.ID });
   const stored = tx.get("deployment", record.ID);
@@ -56,10 +56,12 @@ export function openDeployment(
   return tx.get("deployment", record.ID)!;
 }
 
-function endLastDeployment(tx: Transaction, stack: string): void {
-  const last = currentDeployment(tx, stack);
+function endLastDeployment(tx: Transaction, next: NewDeployment): void {
+  const last = currentDeployment(tx, next.Stack);
   if (!last || last.Step === "done") return;
-  const Result = last.Result === "deploying" ? "replaced" : last.Result;
+  const isTakenDown = next.Step === "stop" && last.Step !== "stop";
+  const ending = isTakenDown ? "interrupted" : "replaced";
+  const Result = last.Result === "deploying" ? ending : last.Result;
   tx.update("deployment", { ...last, Step: "done", Result });
 }
 
