@@ -1,4 +1,4 @@
-import { FleetError } from "@/src/base/errors.ts";
+import { FleetError, withCause } from "@/src/base/errors.ts";
 import {
   amountText,
   type NodeStats,
@@ -70,7 +70,7 @@ export const verb = defineVerb({
       show(env, table({ Service: "SERVICE", Node: "NODE" }, byMemory(rows)));
     }
     for (const { Name, Problem } of Nodes) {
-      if (Problem) warn(`The figures of ${Name} are missing: ${Problem}.`);
+      if (Problem) warn(`${withCause(`The figures of ${Name} are missing`, Problem)}.`);
     }
     const isSaid = (text: string) =>
       Nodes.some(({ Name, Problem }) => Problem && text.startsWith(`${Name}: `));

@@ -30,7 +30,7 @@ export async function managerContact(
     return trouble(name, `it reaches no manager (${failures.join("; ") || "none is known"})`, fix);
   }
   if (health?.SessionProblem) {
-    const text = `it has no session with the managers: ${health.SessionProblem}`;
+    const text = withCause("it has no session with the managers", health.SessionProblem);
     return trouble(
       name,
       text,

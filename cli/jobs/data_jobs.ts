@@ -1,5 +1,5 @@
 /** Where the follower finds moves, backups, restores and checks. */
-import { FleetError } from "@/src/base/errors.ts";
+import { FleetError, withCause } from "@/src/base/errors.ts";
 import { segment } from "@/src/client/query.ts";
 import { jobProgress } from "@/src/features/backups/jobs/job_progress.model.ts";
 import type {
@@ -50,7 +50,10 @@ function dataJob<Answer, Result extends Pick<JobResult, "ID" | "Problem">>(
       if (progress.Problem !== undefined) {
         throw new FleetError(
           "unavailable",
-          `the ${title} is stuck, so its ${held} while fleet keeps trying: ${progress.Problem}`,
+          withCause(
+            `the ${title} is stuck, so its ${held} while fleet keeps trying`,
+            progress.Problem,
+          ),
         );
       }
       show(`${job.Names?.join(", ") ?? job.Stack}: ${progress.Step}`);

@@ -19,6 +19,7 @@ import { dataNames } from "@/src/model/data/task_data.ts";
 import { putNode } from "./shared.ts";
 import { waitsForPerson } from "@/src/model/data/data_waits.ts";
 import { AGAIN, poll } from "../poll.ts";
+import { withCause } from "@/src/base/errors.ts";
 
 /** `timeout` is in nanoseconds. */
 export type WaitFlags = FlagsOf<typeof addWaitFlags>;
@@ -84,7 +85,9 @@ export async function waitUntilDrained(
       if (stuck && !left.some(({ isStuck }) => isStuck === false)) {
         stuckSince ??= env.now();
         if (env.now() - stuckSince >= STUCK_MS) {
-          throw new NotConvergedError(`the drain leaves ${stuck.name} waiting: ${stuck.why}`);
+          throw new NotConvergedError(
+            withCause(`the drain leaves ${stuck.name} waiting`, stuck.why),
+          );
         }
       } else stuckSince = undefined;
       const sentence = describe(left);

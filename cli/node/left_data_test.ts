@@ -168,7 +168,7 @@ Deno.test("a wait ends with the reason if an app cannot leave", async () => {
     host: agent.host,
   });
   assert.equal(code, 3);
-  assert.match(err, /leaves shop waiting: cannot leave the node: no other node is active/);
+  assert.match(err, /leaves shop waiting; cannot leave the node: no other node is active/);
 });
 
 Deno.test("a wait ends with the reason if a task needs a person to reach its data", async () => {

@@ -1,5 +1,5 @@
 /** Hands a stack back to Docker Compose. See DESIGN.md for the order. */
-import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
+import { FleetError, kindOf, messageOf, withCause } from "@/src/base/errors.ts";
 import { ignoreMissing, parseHost } from "@/src/client/client.ts";
 import { segment } from "@/src/client/query.ts";
 import { stackPath } from "@/src/features/stacks/deploy/deployments.client.ts";
@@ -77,7 +77,10 @@ export const verb = defineVerb({
     await checkTags(context, tags);
     const refusal = await compose.attempt?.(["config", "-q"], true);
     if (refusal !== undefined) {
-      throw new FleetError("invalid", `Docker Compose does not accept these files: ${refusal}`);
+      throw new FleetError(
+        "invalid",
+        withCause("Docker Compose does not accept these files", refusal),
+      );
     }
     for (const line of ejectLines(stack, plan, details.Services)) print(line);
     print(

@@ -4,6 +4,7 @@ import type {
   AppFailoverPlan,
   LeaderState,
 } from "@/src/features/volumes/standby/failover_plan.model.ts";
+import { withCause } from "@/src/base/errors.ts";
 
 export type OneOfTwo = Extract<LeaderState, { Kind: "one-of-two" }>;
 
@@ -13,7 +14,7 @@ export function obstacleText(plan: AppFailoverPlan, leader: LeaderState): string
   const hasLeader = leader.Kind === "present";
   if (plan.Kind === "refused") {
     const first = hasLeader ? "" : " (without a leader, fleet recover comes first)";
-    return `${App} stays down: ${plan.Reason}${first}`;
+    return `${withCause(`${App} stays down`, plan.Reason)}${first}`;
   }
   if (plan.Kind === "no-data" && !plan.IsAffected && !hasLeader) {
     return `${App} is not on the lost machine`;

@@ -1,4 +1,4 @@
-import { FleetError, kindOf } from "@/src/base/errors.ts";
+import { FleetError, kindOf, withCause } from "@/src/base/errors.ts";
 import { printableLine } from "@/src/base/printable.ts";
 import type { ApiService } from "@/src/client/api_types.ts";
 import { filtersText } from "@/src/client/query.ts";
@@ -109,5 +109,5 @@ export function warnOfUnchecked({ warn }: VerbContext, all: readonly ServiceUpda
 
 function noteOf({ Skipped, Problem, Pending, Unchecked }: ServiceUpdates): string | undefined {
   if (Skipped) return `not checked, because ${Skipped}`;
-  return Pending ? "not checked yet" : Unchecked ? `not checked: ${Problem}` : Problem;
+  return Pending ? "not checked yet" : Unchecked ? withCause("not checked", Problem) : Problem;
 }

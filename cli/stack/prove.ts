@@ -1,5 +1,5 @@
 /** `fleet stack backup --test`: starts a proof, waits for it, and prints its verdict. */
-import { FleetError } from "@/src/base/errors.ts";
+import { FleetError, withCause } from "@/src/base/errors.ts";
 import type { ProofResult } from "@/src/features/backups/records/model/proof.ts";
 import { goodProofText } from "@/src/features/backups/records/model/proof_words.ts";
 import type { ProofStatus } from "@/src/features/clones/proofs/proof_status.model.ts";
@@ -39,10 +39,10 @@ async function report(context: VerbContext, stack: string, id: string): Promise<
     return EXIT.ok;
   }
   if (Outcome === "interrupted") {
-    throw new FleetError("unavailable", `the proof of ${stack} has ended early: ${Reason}`);
+    throw new FleetError("unavailable", withCause(`the proof of ${stack} has ended early`, Reason));
   }
-  if (Outcome === "unprovable") context.warn(`${stack} cannot be proven here: ${Reason}`);
-  else context.warn(`${stack} has failed the proof of ${backup}: ${Reason}`);
+  if (Outcome === "unprovable") context.warn(withCause(`${stack} cannot be proven here`, Reason));
+  else context.warn(withCause(`${stack} has failed the proof of ${backup}`, Reason));
   if (Log !== undefined) context.warn(`Its log ends: ${Log}`);
   if (Outcome === "unprovable") return EXIT.failed;
   context.warn(`For ${stack}, ${goodProofText(GoodProof)}`);

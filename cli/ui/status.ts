@@ -1,6 +1,7 @@
 import type { DashboardStatus } from "@/src/model/cluster/dashboard.ts";
 import { addJsonFlag, printJson } from "../json_flag.ts";
 import { defineVerb } from "../verb.ts";
+import { withCause } from "@/src/base/errors.ts";
 
 export const verb = defineVerb({
   define: (command) => addJsonFlag(command).examples("fleet ui status"),
@@ -18,7 +19,7 @@ export function statusText({ Enabled, Domain, DomainProblem, Managers }: Dashboa
       : "The dashboard is disabled: fleet ui enable turns it on.",
   ];
   if (Domain) lines.push(`  https://${Domain} (the name must point to a manager)`);
-  if (DomainProblem) lines.push(`    not ready: ${DomainProblem}`);
+  if (DomainProblem) lines.push(withCause("    not ready", DomainProblem));
   for (const { Name, URL, ClosedAt, Fingerprint, Problem, OwnURL } of Managers) {
     const place = URL ?? `closed at its public address ${ClosedAt}; --domain serves it there`;
     if (Enabled && Fingerprint) lines.push(`  ${Name}: ${place}`, `    SHA-256 ${Fingerprint}`);

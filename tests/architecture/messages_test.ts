@@ -43,11 +43,12 @@ Deno.test("no problem advises the doctor, which prints the problems", async () =
   assert.deepEqual(advice, []);
 });
 
-const CAUGHT = /: \$\{(messageOf\(|errorLine\(|(error|cause)\.message)/;
+/** A caught error, or a field in which a record stores one. */
+const CAUGHT = /: \$\{(messageOf\(|errorLine\(|(error|cause)\.message|[\w.?]*(Problem|Reason)\})/;
 /** Words before a caught error. A bare name, as in `network ${name}: …`, is no failure. */
 const CHAIN = new RegExp(`([a-z]|\\w \\w+ \\$\\{[^}]*\\})${CAUGHT.source}`);
-/** The prefix of all errors, and a file's failure, whose cause is the system's one reason. */
-const SINGLE = /(`error|cannot be (read|created)|cannot (read|create) \S+): \$\{/;
+/** The prefixes of errors and warnings, a state, and a file's failure, whose cause is the system's one reason. */
+const SINGLE = /(`error|`warning|`failed|cannot be (read|created)|cannot (read|create) \S+): \$\{/;
 /** Docker's own texts, which its clients and their users' scripts match. */
 const DOCKERS = /from daemon: |Error grabbing logs: |toomanyrequests: |Failed to remove /;
 

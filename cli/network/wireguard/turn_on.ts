@@ -1,4 +1,4 @@
-import { FleetError } from "@/src/base/errors.ts";
+import { FleetError, withCause } from "@/src/base/errors.ts";
 import type { VerbContext } from "../../verb.ts";
 import { type End, tunnelEnds, tunnelSettings } from "./ends.ts";
 import { AGAIN, poll } from "../../poll.ts";
@@ -37,7 +37,7 @@ export async function turnWireguardOn(
       if (isOwnTrial) await client.request("DELETE", "/fleet/wireguard");
       throw new FleetError(
         "unavailable",
-        `WireGuard stays off: ${why}; then run fleet network wireguard on`,
+        `${withCause("WireGuard stays off", why)}; then run fleet network wireguard on`,
       );
     }
     return AGAIN;

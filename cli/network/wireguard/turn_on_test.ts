@@ -29,9 +29,9 @@ Deno.test("wireguard on moves the traffic only if every pair has a path", async 
     const [state, reason] of [
       [
         { Routes: [{ NodeID: "a", Path: "none" }] },
-        /stays off: b has no path to a: open UDP port 4788/,
+        /stays off; b has no path to a: open UDP port 4788/,
       ],
-      [{ Problem: "the program wg is not installed" }, /stays off: b: the program wg/],
+      [{ Problem: "the program wg is not installed" }, /stays off; b: the program wg/],
     ] as const
   ) {
     const { err, Settings } = await turnOn(state);

@@ -96,7 +96,7 @@ export function readState(name: string): LabState {
     if (state.format !== 1) throw new Error(`format ${state.format} is unknown`);
     return state;
   } catch (error) {
-    throw new FleetError("corrupt", `${path}: ${messageOf(error)}: ${remove}`);
+    throw new FleetError("corrupt", `${path} is damaged (${messageOf(error)}): ${remove}`);
   }
 }
 

@@ -27,6 +27,7 @@ import { projectOf } from "../../model/stacks/project_home.ts";
 import { PORTS_LABEL } from "../../model/ports/port_addresses.ts";
 import { homelessPort } from "../serving/entrances.ts";
 import { judgeService } from "../serving/judge.ts";
+import { withCause } from "../../base/errors.ts";
 
 /** A longer wait for a node is an error. */
 export const PENDING_MS = 5_000;
@@ -178,7 +179,7 @@ function missingImage(survey: Survey): Problem {
     ...failuresOf(survey),
     Kind: "image-missing",
     Title: "Image cannot be pulled",
-    Plain: `its image cannot be pulled: ${failureText(failed[0]!)}`,
+    Plain: withCause("its image cannot be pulled", failureText(failed[0]!)),
     WayOut:
       'check the image\'s name and that the machine reaches its registry, or log in with "fleet registry login"',
     Next: changeStep(

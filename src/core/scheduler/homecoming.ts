@@ -18,6 +18,7 @@ import { isReady } from "../data/location/reach.ts";
 import { nameOfNode } from "../data/waits/phrases.ts";
 import { homeNodeOf } from "./away.ts";
 import { isAllowedOn } from "./project_home.ts";
+import { withCause } from "../../base/errors.ts";
 
 /** How long a home must be back before apps return: after its first loss, its second, and so on. */
 const STEADY_MS = [1, 4, 15, 60].map((minutes) => minutes * 60_000);
@@ -149,7 +150,7 @@ export function homecomingText(
     case "not-drained":
       return `returns after a drain of ${home.name}, or with: ${command}`;
     case "stuck":
-      return `cannot return: ${homecoming.problem}`;
+      return withCause("cannot return", homecoming.problem);
     case "home-removed":
       return `${home.name} was removed; to stay: ${moveCommand(app, runsOn.name)}`;
   }

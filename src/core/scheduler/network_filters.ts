@@ -15,6 +15,7 @@ import { shareCommand, sharingObstacle } from "../../model/networks/shared_netwo
 import type { Filter } from "./filter.ts";
 import { hasUnknownPorts, openingAdvice, wouldOpenPorts } from "../../model/ports/exposure.ts";
 import type { Service } from "../../model/services/service.ts";
+import { withCause } from "../../base/errors.ts";
 
 export function networkFilters(view: View, task: Task): Filter[] {
   const filters: Filter[] = [];
@@ -69,7 +70,7 @@ export const overlay: Filter = {
     return {
       what: `overlay ${why}`,
       cause: "network",
-      say: ({ nodes }) => `no overlay networks on ${nodes}: ${why}`,
+      say: ({ nodes }) => withCause(`no overlay networks on ${nodes}`, why),
     };
   },
 };
@@ -145,7 +146,7 @@ function encryption(network: string): Filter {
       return {
         what: `encryption ${why}`,
         cause: "network",
-        say: ({ nodes }) => `encrypted network ${network} cannot be on ${nodes}: ${why}`,
+        say: ({ nodes }) => withCause(`encrypted network ${network} cannot be on ${nodes}`, why),
       };
     },
   };

@@ -1,4 +1,4 @@
-import { FleetError } from "@/src/base/errors.ts";
+import { FleetError, withCause } from "@/src/base/errors.ts";
 import { bool, type Infer, int, list, obj, oneOf, opt, str } from "@/src/model/json.ts";
 import { metaFields, timeMs } from "@/src/model/meta.ts";
 import { REPO_SECRETS } from "@/src/model/stacks/repo_names.ts";
@@ -189,7 +189,7 @@ export function repoTroubles(
   }
   if (ReportProblem !== undefined && Spec.Report) {
     found.push({
-      text: `the status of commits is not reported: ${ReportProblem}`,
+      text: withCause("the status of commits is not reported", ReportProblem),
       unreported: true,
     });
   }

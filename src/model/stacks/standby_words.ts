@@ -9,6 +9,7 @@ import type {
   StandbyObstacle,
   WhyByCommand,
 } from "./standby_state.ts";
+import { withCause } from "../../base/errors.ts";
 
 interface ObstacleWords {
   readonly Sentence: string;
@@ -27,7 +28,10 @@ export function obstacleWords(app: string, obstacle: StandbyObstacle): ObstacleW
     case "old-node":
       return words(`${obstacle.Node} has another version of fleet`, "fleet upgrade --all");
     case "cannot-copy":
-      return words(`${obstacle.Node} cannot copy data: ${obstacle.Problem}`, "fleet doctor");
+      return words(
+        withCause(`${obstacle.Node} cannot copy data`, obstacle.Problem),
+        "fleet doctor",
+      );
     case "device":
       return words(
         `${obstacle.Service} uses the device ${obstacle.Path} of its machine`,
@@ -87,7 +91,7 @@ export function obstacleWords(app: string, obstacle: StandbyObstacle): ObstacleW
         "run fleet image push where the image is",
       );
     case "no-lease":
-      return words(`${obstacle.Node} got no lease: ${obstacle.Problem}`, "fleet doctor");
+      return words(withCause(`${obstacle.Node} got no lease`, obstacle.Problem), "fleet doctor");
   }
 }
 

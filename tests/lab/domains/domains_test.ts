@@ -322,7 +322,7 @@ Deno.test("services are reached by name, over HTTPS", async (t) => {
           `${folder}/bad.cfg`,
         );
         assert.equal(code, 1);
-        assert.match(stderr, /the proxy refuses this addition: .*brew/);
+        assert.match(stderr, /the proxy refuses this addition[:;] .*brew/);
         await browser.answers("h1", "https://news.lan/tea", /418/, "-w", "%{http_code}");
       });
 

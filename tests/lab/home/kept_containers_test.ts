@@ -140,7 +140,7 @@ Deno.test("kept containers", async (t) => {
           { cwd },
         );
         const { code, stderr } = await h1.try("fleet compose start db", { cwd });
-        assert.match(`${code} ${stderr}`, /^1 .*shop-db-1 does not start: .*nobody/s);
+        assert.match(`${code} ${stderr}`, /^1 .*shop-db-1 does not start[:;] .*nobody/s);
         await h1.sh(
           "docker rm -f shop-db-1; fleet compose start --wait; fleet down -t 30; test -s out/saved",
           { cwd },

@@ -199,7 +199,7 @@ Deno.test("problems of a node with overlay networks are reported or avoided", as
         return /no VXLAN devices/.test(stdout);
       });
       await create("nowhere", "--network", "wide", ...h2);
-      await told("nowhere", /no overlay networks on 1 node: .*modprobe vxlan/);
+      await told("nowhere", /no overlay networks on 1 node[:;] .*modprobe vxlan/);
       await create("somewhere", "--network", "wide", "--replicas", "2");
       await lab.converged("somewhere", 2);
       assert.deepEqual((await lab.containers("somewhere")).map(({ host }) => host), ["h1", "h1"]);

@@ -318,7 +318,7 @@ Deno.test("scheduled proofs stay within the checks' limit on reading", async () 
   // The backup has 20 bytes, and proofs get half of the limit.
   await limitTo(4);
   await nextNight(world);
-  assert.match((await statusText(world))!, /^cannot be proven here: .* daily limit/);
+  assert.match((await statusText(world))!, /^cannot be proven here[:;] .* daily limit/);
   assert.equal(world.seen.includes("h2 replace"), false);
   assert.equal((await world.prove()).Outcome, "proven");
 

@@ -249,7 +249,7 @@ test("status 429 pauses the whole registry, and scarce pulls are left to deploym
   const { err } = await w.cluster.fleet("stack outdated --refresh");
   assert.match(
     err,
-    /^a, b: not checked: \S+ has had too many requests: fleet waits until .* UTC\n$/,
+    /^a, b: not checked; \S+ has had too many requests: fleet waits until .* UTC\n$/,
   );
   assert.deepEqual(await w.after(HOUR), []);
 

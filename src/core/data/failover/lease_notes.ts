@@ -9,6 +9,7 @@ import { placeOn } from "../location/places.ts";
 import { chooseWitnesses } from "./witnesses.ts";
 import { hasLeft, hasSignedOff, leasedMs } from "./stopped_writers.ts";
 import { SLOW_BOOT_MS } from "../../../model/data/planned_stop.ts";
+import { withCause } from "../../../base/errors.ts";
 
 /**
  * Why no standby copy would replace the set's data automatically when its node is down. Undefined
@@ -33,7 +34,7 @@ const wantsAutomaticFailover = ({ plan }: CopiedSet): boolean => plan.TakeOverMs
 function whyNoLease(view: View, node: Node, nowMs: number): string | undefined {
   const name = nodeName(node);
   if (chooseWitnesses(view, node, nowMs).length < MIN_WITNESSES) return tooFewNodesText(name);
-  return node.Lease?.Problem && `${name} got no lease: ${node.Lease.Problem}`;
+  return node.Lease?.Problem && withCause(`${name} got no lease`, node.Lease.Problem);
 }
 
 /** Why a node that is down may go on running its tasks; undefined if its lease will stop them. */

@@ -91,7 +91,7 @@ export function backupTrouble(view: View, volume: Volume, nowMs: number): string
     return withCause("the last backup failed", LastBackup.Problem);
   }
   const failed = failedBackup(volume);
-  if (failed) return `the last backup of one node's data failed: ${failed.Problem}`;
+  if (failed) return withCause("the last backup of one node's data failed", failed.Problem);
   const isBackupRunning = job?.Kind === "backup" && !job.Waits;
   if (isBackupRunning) return undefined;
   // Backups of a whole stack are skipped, because the stack has its own warning about them.

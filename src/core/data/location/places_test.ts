@@ -368,7 +368,7 @@ Deno.test("a move needs two nodes that can copy data, and says so before it begi
   };
   lack(without!);
   const refusal = (node: string) =>
-    new RegExp(`${node} cannot move volumes: rsync is not installed: apt-get install rsync`);
+    new RegExp(`${node} cannot move volumes; rsync is not installed: apt-get install rsync`);
   assert.throws(
     () => world.call("volume.move", { name: "data", to: without! }),
     refusal(without!),

@@ -1,5 +1,6 @@
 /** The kinds of problems that a checkup finds, and the functions that make such a problem. */
 import type { Problem } from "@/src/model/problem.ts";
+import { withCause } from "@/src/base/errors.ts";
 
 /** Nodes report these themselves, and sooner. A checkup only describes them in more detail. */
 const REPORTED_TITLES = {
@@ -54,6 +55,6 @@ export const uncheckedFirewall = ({ Node, Reason }: { Node: string; Reason: stri
   notice(
     "node-unchecked",
     Node,
-    `the firewall rules are not checked: ${Reason}`,
+    withCause("the firewall rules are not checked", Reason),
     `if this lasts, read the agent's log on ${Node}`,
   );

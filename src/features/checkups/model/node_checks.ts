@@ -11,6 +11,7 @@ import { renumberCommand } from "@/src/model/networks/renumbering.ts";
 import { type Check, fine, type Problem } from "@/src/model/problem.ts";
 import { FAULT_KINDS } from "@/src/base/fault_kinds.ts";
 import { notice, trouble, warning } from "./kinds.ts";
+import { withCause } from "@/src/base/errors.ts";
 
 /** If a certificate's renewal time is unknown, start warning this long before it expires. */
 const CERTIFICATE_WARNING_MS = 3 * 86_400_000;
@@ -215,7 +216,7 @@ function waiting(name: string, { Waiting = [] }: Health): Check[] {
     trouble(
       "task-unresumed",
       name,
-      `${Name} waits: ${Reason}`,
+      withCause(`${Name} waits`, Reason),
       `start a manager, or let ${name} reach one; if most managers stay off, fleet recover on one that is left; ` +
         `if ${name} was removed from the cluster, fleet leave --force there`,
     )

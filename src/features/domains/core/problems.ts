@@ -14,6 +14,7 @@ import { mayUseClear } from "@/src/model/networks/clear_paths.ts";
 import { type Node, nodeName } from "@/src/model/nodes/node.ts";
 import { isUp } from "@/src/model/tasks/task_restarts.ts";
 import { portsOf } from "./receiver_assignments.ts";
+import { withCause } from "@/src/base/errors.ts";
 
 /** At most this many working domains are listed. */
 const MAX_NAMED = 50;
@@ -131,7 +132,7 @@ function* unsentEmail(view: View): Iterable<Problem> {
     Severity: "warning",
     Subject: "domains",
     Title: "The certificate authority lacks the mail address",
-    Sentence: `the authority has not accepted the mail address: ${account.Problem}`,
+    Sentence: withCause("the authority has not accepted the mail address", account.Problem),
     WayOut: "fleet tries again; correct a wrong address with fleet domain set --email",
     Page: "#/domains",
   };

@@ -157,5 +157,5 @@ function proxyObstacles(view: View, serving: readonly string[]): string[] {
   const otherErrors = failures.filter(({ Fault }) => !Fault?.Pull).map(({ Err }) => Err);
   // The error of a pull is long, and differs between nodes by details such as a source port.
   const causes = [...pullErrors.sort().slice(0, 1), ...otherErrors];
-  return [...new Set(causes)].sort().map((cause) => `the proxy does not start: ${cause}`);
+  return [...new Set(causes)].sort().map((cause) => withCause("the proxy does not start", cause));
 }

@@ -1,7 +1,7 @@
 import { encrypt as loginHash } from "unixcrypt";
 import type { Context } from "hono";
 import { nodeLink } from "@/src/api/node_answer.ts";
-import { FleetError } from "@/src/base/errors.ts";
+import { FleetError, withCause } from "@/src/base/errors.ts";
 import { defined } from "@/src/base/records.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import { authorityOf } from "../model/certificate.ts";
@@ -187,5 +187,7 @@ async function checkConfig(backend: Backend, config: string, signal: AbortSignal
   const { Problem } = await callNode(nodeLink(backend), nodeId, PROXY_CALLS["proxy-check"], {
     config,
   }, { signal });
-  if (Problem) throw new FleetError("invalid", `the proxy refuses this addition: ${Problem}`);
+  if (Problem) {
+    throw new FleetError("invalid", withCause("the proxy refuses this addition", Problem));
+  }
 }

@@ -9,6 +9,7 @@ import type { Service } from "@/src/model/services/service.ts";
 import { followedBy } from "../model/followed.ts";
 import { heldAddresses, holdersOf, liveMembers } from "../model/held.ts";
 import { isWebPort, plainPorts, preferredService } from "../model/preferred.ts";
+import { withCause } from "@/src/base/errors.ts";
 
 /** For this long after a change, no holder or two are part of a move. */
 const MOVE_MS = 10_000;
@@ -118,7 +119,7 @@ function* troubles(view: View, floating: Floating, nowMs: number): Iterable<Prob
     );
   }
   const unable = live.filter(({ Problem }) => Problem).map(({ Name, Problem }) =>
-    `${Name} cannot hold it: ${Problem}`
+    withCause(`${Name} cannot hold it`, Problem)
   );
   if (unable.length > 0) {
     yield problem(

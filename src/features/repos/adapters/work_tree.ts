@@ -1,4 +1,4 @@
-import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
+import { FleetError, kindOf, messageOf, withCause } from "@/src/base/errors.ts";
 import { requireProgram } from "@/src/base/installed.ts";
 import { git, type Variables } from "./run_git.ts";
 
@@ -97,6 +97,6 @@ async function maybeFetchLargeFiles(tree: WorkTree): Promise<void> {
   } catch (error) {
     // An address of a download can hold a login or a signature, and every viewer sees this error.
     const reason = messageOf(error).replace(/(?<=:\/\/)[^\s/]*@|\?\S+/g, "");
-    throw new FleetError(kindOf(error), `the files of Git LFS were not fetched: ${reason}`);
+    throw new FleetError(kindOf(error), withCause("the files of Git LFS were not fetched", reason));
   }
 }

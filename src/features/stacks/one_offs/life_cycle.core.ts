@@ -2,7 +2,7 @@
  * The life of a one-off, which is stored as a service with one task. The leader removes it when its
  * client's lease runs out, or some time after its end if it has no client.
  */
-import { FleetError } from "@/src/base/errors.ts";
+import { FleetError, withCause } from "@/src/base/errors.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
 import { stateSinceMs } from "@/src/core/orchestrator/restart.ts";
 import { waitsForPerson } from "@/src/model/data/data_waits.ts";
@@ -168,5 +168,5 @@ function dependencyProblem(view: View, name: string): string | undefined {
   // `false` says that no deployment has just changed the service. `sickness` is about its health.
   const { failure, sickness } = stateOf(view, service, false);
   const why = failure ?? sickness;
-  return why && `it needs ${name}: ${why}`;
+  return why && withCause(`it needs ${name}`, why);
 }

@@ -23,6 +23,7 @@ import {
   tellingOutlooks,
   type Words,
 } from "./words.model.ts";
+import { withCause } from "@/src/base/errors.ts";
 
 export interface Note extends Words {
   /** The heading of its row in the dashboard. */
@@ -185,7 +186,7 @@ function readyReport(app: AppStatus, standby: ReadyStandby, situation: Situation
   const failover = staysDown
     ? `If ${worst.Machine} dies, it ${outlookWords(app, worst, nowMs).text}`
     : failoverText(Name, standby);
-  const failure = CopyProblem ? [`There is no newer copy: ${CopyProblem}`] : [];
+  const failure = CopyProblem ? [withCause("There is no newer copy", CopyProblem)] : [];
   const isWell = !Loss && !CopyProblem && !staysDown && Failover.Kind === "automatic";
   return {
     tone: isWell ? "ok" : "busy",

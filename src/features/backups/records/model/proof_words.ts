@@ -2,6 +2,7 @@
 import type { Tone } from "@/src/model/app_verdict.ts";
 import { minuteText } from "@/src/model/meta.ts";
 import type { ProofResult } from "./proof.ts";
+import { withCause } from "@/src/base/errors.ts";
 
 interface Proofs {
   readonly LastProof?: ProofResult;
@@ -23,9 +24,12 @@ export function proofWords(
   if (FailedProof) return { tone: "bad", text: last };
   if (LastProof.Outcome === "proven") return { tone: "ok", text: `proven ${ago(LastProof.At)}` };
   if (LastProof.Outcome === "interrupted") {
-    return { tone: "idle", text: `${last}; the last try has ended early: ${LastProof.Reason}` };
+    return {
+      tone: "idle",
+      text: withCause(`${last}; the last try has ended early`, LastProof.Reason),
+    };
   }
-  const text = `cannot be proven here: ${LastProof.Reason}`;
+  const text = withCause("cannot be proven here", LastProof.Reason);
   return { tone: "idle", text: GoodProof ? `${last}; now it ${text}` : text };
 }
 

@@ -2,7 +2,7 @@
  * Plans a clone with the person's rights, in a transaction that is thrown away. So every refusal
  * comes before anything is copied.
  */
-import { FleetError } from "@/src/base/errors.ts";
+import { FleetError, withCause } from "@/src/base/errors.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
 import { checkStack } from "@/src/core/access/changes.ts";
 import { nextTaskOf, serviceOfSlot } from "@/src/core/data/location/task_data.ts";
@@ -200,7 +200,10 @@ function placedGroup(placing: Placing, group: readonly SourcePart[], groups: num
   if (fitting.length === 0) {
     const [misfit] = fits.filter((fit) => !fit.fits);
     const reason = misfit ? misfitText(misfit) : "see fleet node ls";
-    throw cannotClone("node", `no ready and active machine can run ${clone.Name}: ${reason}`);
+    throw cannotClone(
+      "node",
+      withCause(`no ready and active machine can run ${clone.Name}`, reason),
+    );
   }
   const specs = state.Services
     .filter(({ Name }) => slots.some((slot) => serviceOfSlot(slot) === Name));

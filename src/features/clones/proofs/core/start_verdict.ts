@@ -1,5 +1,6 @@
 /** Judges a clone that has not started. The seal itself stops some apps, whose backups are sound. */
 import { failed, type Objection, unprovable } from "./data_verdict.ts";
+import { withCause } from "@/src/base/errors.ts";
 
 /** A service of the clone that does not work. */
 export interface FailedService {
@@ -44,7 +45,7 @@ export function objectionToStart(start: FailedStart): Objection {
   const failure = start.failures.find((failure) => !isBySeal(failure));
   const { service, why, log } = failure ?? start.failures[0]!;
   const objection = failure
-    ? failed(`${service} does not start: ${why}`)
+    ? failed(withCause(`${service} does not start`, why))
     : unprovable(`${service} needs the internet or another app to start`);
   const Log = log.at(-1);
   return Log === undefined ? objection : { ...objection, Log };

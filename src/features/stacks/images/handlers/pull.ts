@@ -4,7 +4,7 @@
  */
 import type { RouteParts } from "@/src/api/routes/parts.ts";
 import { askWithLogins, lookupLogins } from "@/src/api/routes/services/lookup_logins.ts";
-import { FleetError } from "@/src/base/errors.ts";
+import { FleetError, withCause } from "@/src/base/errors.ts";
 import { readLines } from "@/src/base/lines.ts";
 import { maybeJson } from "@/src/base/parse_json.ts";
 import { isImageReference } from "@/src/model/images/image_reference.ts";
@@ -53,7 +53,7 @@ export async function pullImage(
   );
   const reason = await readFailure(Image, response);
   if (reason !== undefined) {
-    throw new FleetError("unavailable", `${Image} cannot be pulled: ${reason}`);
+    throw new FleetError("unavailable", withCause(`${Image} cannot be pulled`, reason));
   }
   return { WasPresent: false };
 }

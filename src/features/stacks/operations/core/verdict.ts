@@ -21,6 +21,7 @@ import type { Task } from "@/src/model/tasks/task.ts";
 import { isTerminal } from "@/src/model/tasks/task_state.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Verdict } from "../operation.model.ts";
+import { withCause } from "@/src/base/errors.ts";
 
 const WORST_FIRST = ["failed", "unmet", "waiting"] as const;
 
@@ -112,7 +113,7 @@ function replicaStarted(view: View, replica: Replica, sinceMs: number): Verdict 
   if (hookFailure && isUp(task.Status) && timeMs(task.CreatedAt) >= sinceMs) {
     return verdict("failed", `${name} runs, but its ${hookFailure}`);
   }
-  if (State === "blocked") return verdict("failed", `${name} does not start: ${Reason}`);
+  if (State === "blocked") return verdict("failed", withCause(`${name} does not start`, Reason));
   if (State === "stopped") return verdict("met", `${name} is ${Reason}`);
   return hasStarted(replica) ? verdict("met", crashLine(replica)) : verdict("waiting", Reason);
 }
@@ -174,7 +175,7 @@ function memberFollowed(view: View, member: Service, sinceMs: number): Verdict {
     awaited.every((state) => ["starting", "checking", "running"].includes(state));
   if (startsSoon || replica.State === "starting") return verdict("waiting");
   if (replica.State === "waiting" || replica.State === "blocked") {
-    return verdict("met", `${replica.name} has not started: ${replica.Reason}`);
+    return verdict("met", withCause(`${replica.name} has not started`, replica.Reason));
   }
   return verdict("met", crashLine(replica));
 }

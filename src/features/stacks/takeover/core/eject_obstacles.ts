@@ -11,6 +11,7 @@ import type { DataForCompose } from "../model/eject.ts";
 import { stackOf } from "../../records/core/stack_services.ts";
 import { isBeingRestored, reservationOf } from "@/src/core/data/jobs/reservation.ts";
 import { type Leaving, refuseEject } from "./leaving_stack.ts";
+import { withCause } from "@/src/base/errors.ts";
 
 /** Refuses now if the move or rename of this data would fail later, when the stack is down. */
 export function checkCanCome(view: View, leaving: Leaving, data: DataForCompose): void {
@@ -95,7 +96,7 @@ function checkBothNodesCanMove(view: View, leaving: Leaving, data: DataForCompos
       refuseData(
         leaving,
         data,
-        `must move, and ${nameOfNode(view, id)} cannot move it: ${problem}`,
+        withCause(`must move, and ${nameOfNode(view, id)} cannot move it`, problem),
       );
     }
   }

@@ -1,5 +1,5 @@
 /** The checks that refuse a job whose node cannot work, or lacks the data. */
-import { FleetError } from "@/src/base/errors.ts";
+import { FleetError, withCause } from "@/src/base/errors.ts";
 import { type Node, nodeName } from "@/src/model/nodes/node.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
@@ -15,7 +15,7 @@ export function workingNode(view: View, id: string, needsRestic = true): Node {
   checkTakesWork(node, "backups, restores and safe updates");
   const problem = node.Description?.Volumes?.BackupProblem;
   if (problem === undefined || !needsRestic) return node;
-  throw new FleetError("unavailable", `${nodeName(node)} cannot do this: ${problem}`);
+  throw new FleetError("unavailable", withCause(`${nodeName(node)} cannot do this`, problem));
 }
 
 /** @throws FleetError conflict if the node's data is gone, or a failover has yet to put it there */

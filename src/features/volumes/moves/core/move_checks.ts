@@ -1,5 +1,5 @@
 /** The checks that refuse the move of a volume or folder to another node. */
-import { FleetError } from "@/src/base/errors.ts";
+import { FleetError, withCause } from "@/src/base/errors.ts";
 import { type Node, nodeName } from "@/src/model/nodes/node.ts";
 import { replicasOf } from "@/src/model/services/service.ts";
 import { slotName, type Task } from "@/src/model/tasks/task.ts";
@@ -45,7 +45,7 @@ export function checkedNode(view: View, id: string): Node {
   checkTakesWork(node, "moves of data");
   const problem = node.Description?.Volumes?.Problem;
   if (problem === undefined) return node;
-  throw new FleetError("unavailable", `${nodeName(node)} cannot move volumes: ${problem}`);
+  throw new FleetError("unavailable", withCause(`${nodeName(node)} cannot move volumes`, problem));
 }
 
 /** Throws unless the node `from` can give the data up, along with all names that are `moving`. */
