@@ -1,5 +1,5 @@
 /** A socket as listed in `/proc/net/tcp` or `/proc/net/udp`. */
-interface Socket {
+export interface Socket {
   readonly local: string;
   readonly port: number;
   readonly state: number;
@@ -37,14 +37,21 @@ export function countInbound(sockets: readonly Socket[]): number {
   ).length;
 }
 
+/** The TCP sockets in the network namespace of a process. @throws if the process is gone */
+export async function tcpSockets(pid: number): Promise<Socket[]> {
+  // The kernel walks the sockets of the whole machine for each file, so both are read at once.
+  const tables = await Promise.all([
+    Deno.readTextFile(`/proc/${pid}/net/tcp`),
+    // The kernel may lack IPv6.
+    Deno.readTextFile(`/proc/${pid}/net/tcp6`).catch(() => ""),
+  ]);
+  return tables.flatMap(parseSockets);
+}
+
 /** Incoming connections in the network namespace of a process; 0 when the process is gone. */
 export async function inboundConnections(pid: number): Promise<number> {
   try {
-    const [four, six] = await Promise.all([
-      Deno.readTextFile(`/proc/${pid}/net/tcp`),
-      Deno.readTextFile(`/proc/${pid}/net/tcp6`).catch(() => ""),
-    ]);
-    return countInbound([...parseSockets(four), ...parseSockets(six)]);
+    return countInbound(await tcpSockets(pid));
   } catch (error) {
     if (error instanceof Deno.errors.NotFound) return 0;
     // Errors 3 (ESRCH) and 22 (EINVAL) mean that the process ended while its file was being read.

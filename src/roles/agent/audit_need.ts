@@ -8,7 +8,7 @@ export interface ChangeWatch {
 /**
  * After new assignments or a problem, this many audits run without skipping. Two jobs need several
  * audits to finish: probing new peers (`offload_probe.ts`), and deleting the conntrack entries of
- * removed tasks (`mesh_rules.ts`).
+ * removed tasks (`flow_sweeper.ts`).
  */
 export const AUDITS_AFTER_WORK = 13;
 /**

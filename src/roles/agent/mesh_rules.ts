@@ -1,10 +1,9 @@
 import { messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
 import { Semaphore } from "../../base/semaphore.ts";
-import type { MeshKind, RealServer } from "../../core/network/balancing/balancer.ts";
+import type { MeshKind } from "../../core/network/balancing/balancer.ts";
 import type { DesiredState } from "../../core/network/desired.ts";
 import { type IpvsService, ipvsServices, planIpvs } from "../../core/network/balancing/ipvs.ts";
-import { type Flow, staleFlows } from "../../core/network/balancing/stale_flows.ts";
 import { nftBridgeRules } from "../../core/network/nftables/bridge.ts";
 import { nftMemoryRules } from "../../core/network/nftables/memory.ts";
 import { nftPatch, nftScript } from "../../core/network/nftables/patch.ts";
@@ -13,10 +12,11 @@ import { nftRuleset } from "../../core/network/nftables/ruleset.ts";
 import type { MeshPorts } from "../../core/network/nftables/senders.ts";
 import { type ObservedState, routedBridges } from "../../core/network/observed.ts";
 import { nftIpv6Rules } from "../../core/network/nftables/ipv6.ts";
+import { type FlowsHost, FlowSweeper } from "./flow_sweeper.ts";
 import { KernelTable, type NftHost, tryPatch } from "./kernel_table.ts";
 
 /** The machine's nftables rules and IPVS; `src/adapters/network` implements them. */
-export interface RulesHost extends NftHost {
+export interface RulesHost extends NftHost, FlowsHost {
   /** Replaces fleet's services in IPVS; called only if `observe` has reported IPVS. */
   applyIpvs(services: readonly IpvsService[], signal: AbortSignal): Promise<void>;
   /**
@@ -24,17 +24,7 @@ export interface RulesHost extends NftHost {
    * refuses the script.
    */
   shortenMemory(script: string, signal: AbortSignal): Promise<boolean>;
-  /** The conntrack entries of UDP flows and of unanswered TCP connections. */
-  flows(signal: AbortSignal): Promise<readonly Flow[]>;
-  /** Deletes the conntrack entries of these flows. */
-  forget(flows: readonly Flow[], signal: AbortSignal): Promise<void>;
 }
-
-/**
- * After a change, this many audits (periodic checks of the kernel's state) look for stale conntrack
- * entries again, because packets in flight can create them.
- */
-const LOOKS_AFTER = 12;
 
 interface Applying {
   /** Whether the kernel's rules are unknown. */
@@ -65,15 +55,14 @@ export class MeshRules {
   /** One write of the rules at a time. */
   readonly #writing = new Semaphore(1);
   #isReweighed = false;
-  /** The state at the last call of `letGo`. */
-  #flowsFor: DesiredState | undefined;
-  /** Whether the kernel may have lacked rules or IPVS services since then. */
+  readonly #sweeper: FlowSweeper;
+  /** Whether the kernel may have lacked rules or IPVS services since the last call of `letGo`. */
   #isRewritten = false;
-  #looksLeft = 0;
 
   constructor({ host, logger }: { readonly host: RulesHost; readonly logger: Logger }) {
     this.#host = host;
     this.#logger = logger;
+    this.#sweeper = new FlowSweeper({ host, logger });
     this.#table = new KernelTable({ host, logger });
     this.#ipv6Table = new KernelTable({ host, logger });
     this.#bridgeTable = new KernelTable({ host, logger });
@@ -233,43 +222,14 @@ export class MeshRules {
     this.#memoryTable = undefined;
   }
 
-  /** Deletes the conntrack entries that keep clients from the present tasks (`stale_flows.ts`). */
-  async letGo(desired: DesiredState, audit: boolean, signal: AbortSignal): Promise<void> {
-    const before = this.#flowsFor;
-    this.#flowsFor = desired;
-    const [had, has] = [before ? routesOf(before) : new Set<string>(), routesOf(desired)];
-    const added = [...has.difference(had)];
-    // Other new routes can wait for an audit: the kernel keeps no entry for a refused client.
-    const isUrgent = this.#isRewritten || !had.isSubsetOf(has) ||
-      added.some((route) => route.startsWith("udp"));
+  /** Call this after {@link apply}. The conntrack entries go in the background. */
+  letGo(desired: DesiredState, audit: boolean, signal: AbortSignal): void {
+    this.#sweeper.follow(desired, { audit, isRewritten: this.#isRewritten }, signal);
     this.#isRewritten = false;
-    if (isUrgent || added.length > 0) this.#looksLeft = LOOKS_AFTER;
-    if (!isUrgent && !(audit && this.#looksLeft-- > 0)) return;
-    if (desired.networks.length === 0 && !before?.networks.length) return;
-    try {
-      const stale = staleFlows(desired, await this.#host.flows(signal), before?.networks);
-      if (stale.length > 0) await this.#host.forget(stale, signal);
-    } catch (error) {
-      signal.throwIfAborted();
-      this.#logger.log("debug", "stale conntrack entries were not deleted", {
-        error: messageOf(error),
-      });
-    }
   }
-}
 
-/** One text for each way from a virtual address or a published port to a task. */
-function routesOf({ balancers, published, avoided, engineTasks = [] }: DesiredState): Set<string> {
-  const routes = (from: string, reals: readonly RealServer[]): string[] =>
-    reals.filter(({ address }) => !avoided?.has(address))
-      .map(({ address, weight }) => `${from} ${address} ${weight}`);
-  return new Set([
-    ...balancers.flatMap(({ address, reals }) => routes(address, reals)),
-    ...engineTasks.flatMap(({ ports, standIn, address, isClosed }) =>
-      isClosed ? [] : ports.map(({ protocol }) => `${protocol} ${standIn} ${address}`)
-    ),
-    ...published.flatMap(({ protocol, published, target, count, except, addresses, reals }) =>
-      routes(`${protocol} ${published} ${target} ${count} ${except} ${addresses}`, reals)
-    ),
-  ]);
+  /** Resolves when the work of {@link letGo} has ended. */
+  settled(): Promise<void> {
+    return this.#sweeper.settled();
+  }
 }

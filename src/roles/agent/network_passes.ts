@@ -275,13 +275,13 @@ export class NetworkPasses {
 
   /** Resolves when the background work of the passes has ended. */
   async settled(): Promise<void> {
-    await this.#looking;
+    await Promise.all([this.#looking, this.#rules.settled()]);
   }
 
   /** Runs the last pass of a node that leaves the cluster. Returns false when a part failed. */
   runLast(signal: AbortSignal): Promise<boolean> {
     this.#leaving = true;
-    return this.run(true, signal);
+    return this.run(true, signal).finally(() => this.#rules.settled());
   }
 
   /**
@@ -416,7 +416,7 @@ export class NetworkPasses {
     const inForce = await this.#rules.apply(weighed, observed, { fresh, audit, ports }, signal);
     this.#closed = new Set(closedPorts(desired.engineTasks ?? []).map(serverKey));
     this.#relayProblems = relayAll(this.#options.relays, pass.taken);
-    await this.#rules.letGo(desired, audit, signal);
+    this.#rules.letGo(desired, audit, signal);
     this.#balancing = countBalancing(desired);
     this.#loop.onInForce(picture);
     await this.#rules.after(desired, audit, signal, this.#options.bridgePorts?.onMesh);

@@ -1,5 +1,6 @@
 /** Counts the programs that a node runs for its networks while a day's commands pass. */
 import assert from "node:assert/strict";
+import type { Flow } from "@/src/core/network/balancing/stale_flows.ts";
 import type { Assignment, Assignments } from "@/src/model/calls/session.ts";
 import { publishing, setUp } from "@/tests/support/network_sync.ts";
 
@@ -61,5 +62,25 @@ Deno.test("an audit reads the firewall, and so does a port that is new or has re
   assert.equal((await workFor(both)).listings, 1);
   assert.equal((await workFor(publishing(WEB))).listings, 0);
   assert.equal((await workFor(both)).listings, 1);
+  await end();
+});
+
+Deno.test("no start waits for conntrack, and the changes during one listing share the next", async () => {
+  const { sync, host, workFor, clock, end } = await countedNode();
+  const listings: PromiseWithResolvers<Flow[]>[] = [];
+  host.flows = () => {
+    listings.push(Promise.withResolvers());
+    return listings.at(-1)!.promise;
+  };
+  for (let restarts = 0; restarts < 3; restarts++) {
+    await workFor(change({ remove: [{ kind: "endpoint", id: "t0" }] }));
+    assert.equal((await workFor(change({ update: [plainTask(true)] }))).patches, 1);
+    await sync.applied(new AbortController().signal);
+  }
+  for (const listing of listings) {
+    listing.resolve([]);
+    await clock.settle();
+  }
+  assert.equal(listings.length, 2);
   await end();
 });

@@ -1,5 +1,5 @@
 import { type EngineApi, engineGet } from "@/src/adapters/docker/engine.ts";
-import { LISTEN, parseSockets } from "@/src/adapters/host/connections.ts";
+import { LISTEN, type Socket, tcpSockets } from "@/src/adapters/host/connections.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { MAX_TASK_PORTS, type TaskPorts } from "../model/proxy_calls.ts";
 
@@ -22,11 +22,9 @@ export async function readTaskPorts(
 ): Promise<TaskPorts> {
   const inspect = <T>(path: string) => engineGet<T>(engine, `${path}/json`, signal);
   const { Image, State, HostConfig } = await inspect<Container>(`/containers/${containerId}`);
-  const { Config } = await inspect<{ Config?: { ExposedPorts?: object } }>(`/images/${Image}`);
-  const Listening = listenersIn([
-    await Deno.readTextFile(`/proc/${State.Pid}/net/tcp`),
-    // The kernel may lack IPv6.
-    await Deno.readTextFile(`/proc/${State.Pid}/net/tcp6`).catch(() => ""),
+  const [{ Config }, Listening] = await Promise.all([
+    inspect<{ Config?: { ExposedPorts?: object } }>(`/images/${Image}`),
+    tcpSockets(State.Pid).then(listenersIn),
   ]);
   if (SANDBOXES.test(HostConfig?.Runtime ?? "") || Listening.length > MAX_TASK_PORTS) {
     throw new FleetError("unavailable", `the ports of container ${containerId} cannot be listed`);
@@ -36,8 +34,8 @@ export async function readTaskPorts(
   return { Exposed: Exposed.slice(0, MAX_TASK_PORTS), Listening };
 }
 
-function listenersIn(tables: readonly string[]): TaskPorts["Listening"] {
-  return tables.flatMap(parseSockets).filter(({ state }) => state === LISTEN)
+function listenersIn(sockets: readonly Socket[]): TaskPorts["Listening"] {
+  return sockets.filter(({ state }) => state === LISTEN)
     .map(({ local, port }) => ({ Address: addressOf(local), Port: port }))
     .filter(({ Address }) => Address !== ENGINE_DNS);
 }
