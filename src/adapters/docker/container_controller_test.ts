@@ -254,28 +254,32 @@ Deno.test("a node that leaves removes all containers that can be removed", async
   assert.deepEqual([...engine.containers.keys()], [first, second, third]);
 });
 
-Deno.test("tasks with a long grace period do not keep others from being stopped", async () => {
-  const engine = new FakeEngine();
-  const executor = executorOn(engine);
-  const stop = new AbortController();
-  const run = async (id: string, Slot: number, StopGracePeriod: number) => {
-    const controller = executor.controller(makeTask(id, { Slot, container: { StopGracePeriod } }));
-    await controller.prepare(stop.signal);
-    await controller.start(stop.signal);
-    return controller;
-  };
-  const slow = await Promise.all(
-    Array.from({ length: 16 }, (_, i) => run(`slow${i}`, i, 3600 * SECOND_NS)),
-  );
-  const quick = await run("quick", 16, SECOND_NS);
-  const { promise: finished, resolve: finish } = Promise.withResolvers<void>();
-  engine.beforeAnswer = (_, path) => path.endsWith("/stop?t=3600") ? finished : undefined;
-  const stopping = Promise.all(slow.map((controller) => controller.shutdown(stop.signal)));
-  await quick.shutdown(stop.signal);
-  assert.equal([...engine.containers.values()].filter(({ running }) => running).length, 16);
-  finish();
-  await stopping;
-});
+for (const seconds of [10, 3600]) {
+  Deno.test(`tasks that use their grace period of ${seconds} s do not keep others from being stopped`, async () => {
+    const engine = new FakeEngine();
+    const executor = executorOn(engine);
+    const stop = new AbortController();
+    const run = async (id: string, Slot: number, StopGracePeriod: number) => {
+      const controller = executor.controller(
+        makeTask(id, { Slot, container: { StopGracePeriod } }),
+      );
+      await controller.prepare(stop.signal);
+      await controller.start(stop.signal);
+      return controller;
+    };
+    const slow = await Promise.all(
+      Array.from({ length: 16 }, (_, i) => run(`slow${i}`, i, seconds * SECOND_NS)),
+    );
+    const quick = await run("quick", 16, SECOND_NS);
+    const { promise: finished, resolve: finish } = Promise.withResolvers<void>();
+    engine.beforeAnswer = (_, path) => path.endsWith(`/stop?t=${seconds}`) ? finished : undefined;
+    const stopping = Promise.all(slow.map((controller) => controller.shutdown(stop.signal)));
+    await quick.shutdown(AbortSignal.timeout(9_000));
+    assert.equal([...engine.containers.values()].filter(({ running }) => running).length, 16);
+    finish();
+    await stopping;
+  });
+}
 
 withRoot.test("a task that was prepared before the machine restarted gets its secrets again", async () => {
   const folder = await Deno.makeTempDir({ dir: "/dev/shm", prefix: "fleet-files-" });

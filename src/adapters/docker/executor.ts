@@ -50,6 +50,8 @@ const MAX_STOPPING = 16;
  * Such a slow call is waiting for something other than the engine, such as an NFS server.
  */
 const CALL_HOLD_MS = 30_000;
+/** The same for a stop, so that programs which ignore their signal share one grace period. */
+const STOP_HOLD_MS = 2_000;
 const INFO_TIMEOUT_MS = 10_000;
 
 export interface DockerExecutorOptions {
@@ -158,7 +160,7 @@ export class DockerExecutor implements Executor {
       nodeNetworks: new NodeNetworks(engine),
       creating: new Semaphore(MAX_CREATING, { holdMs: CALL_HOLD_MS }),
       starting: new Semaphore(MAX_STARTING, { holdMs: CALL_HOLD_MS }),
-      stopping: new Semaphore(MAX_STOPPING, { holdMs: CALL_HOLD_MS }),
+      stopping: new Semaphore(MAX_STOPPING, { holdMs: STOP_HOLD_MS }),
     };
   }
 
