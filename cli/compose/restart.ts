@@ -1,4 +1,4 @@
-import { withDependents } from "../everyday/restart.ts";
+import { withDependents } from "../everyday/dependents.ts";
 import { defineVerb } from "../verb.ts";
 import { addTimeoutFlag, asCompose, saying } from "./lifecycle.ts";
 import { openProject, projectFlags } from "./project.ts";
@@ -21,7 +21,8 @@ export const verb = defineVerb({
       // A restart would be an extra run of a service with a schedule.
       return !isJobMode(modeOf(Spec)) && (keys.length > 0 || !Schedule);
     });
-    const chosen = noDeps ? named : await withDependents(context, named);
+    const deployed = project.deployed.map(({ service }) => service);
+    const chosen = withDependents(named, noDeps ? [] : deployed);
     const filesOf = await editedFiles(context, chosen, projectFlags(context));
     const containers = await listContainers(context.client, {
       ...project,

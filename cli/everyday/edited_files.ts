@@ -2,7 +2,6 @@
 import { messageOf } from "@/src/base/errors.ts";
 import type { ApiService } from "@/src/client/api_types.ts";
 import { stackPath } from "@/src/features/stacks/deploy/deployments.client.ts";
-import { readStackInput } from "@/src/features/stacks/read/client/stack_input.ts";
 import type {
   FilesAnswer,
   ServiceFiles,
@@ -16,7 +15,6 @@ import {
 import { copiedPaths } from "../service/copied_paths.ts";
 import { REPO_LABEL } from "@/src/model/stacks/repo_names.ts";
 import { composeFlags, type ProjectFlags } from "../project/project_flags.ts";
-import { thisMachine } from "../stack/machine.ts";
 import { managersStack } from "../stack/stack_details.ts";
 import type { VerbContext } from "../verb.ts";
 import { findCompose } from "@/src/features/stacks/read/client/find_compose.ts";
@@ -79,6 +77,9 @@ async function send(
   if (project.file?.includes("-") || !await findCompose(context, flags).catch(() => undefined)) {
     return;
   }
+  // Most restarts send no file, and need not load this code.
+  const { readStackInput } = await import("@/src/features/stacks/read/client/stack_input.ts");
+  const { thisMachine } = await import("../stack/machine.ts");
   const input = await readStackInput(context, project.projectName, flags);
   const { name } = input.desired;
   const Services = Object.keys(input.file.services)

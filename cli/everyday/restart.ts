@@ -2,15 +2,11 @@ import { getNode } from "@/src/client/nodes.ts";
 import { filtersText } from "@/src/client/query.ts";
 import { stackFilter } from "@/src/features/stacks/records/stack_filter.client.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
+import { withDependents } from "./dependents.ts";
 import { chosenServices } from "./services.ts";
-import { isStopped } from "@/src/model/services/stopped.ts";
 import { warningOnce } from "../warning_once.ts";
 import { listedVolumes } from "../node/left_data.ts";
 import type { ApiService } from "@/src/client/api_types.ts";
-import { restartsWith } from "@/src/model/services/dependencies.ts";
-import { isJobMode, modeOf } from "@/src/model/services/service.ts";
-import { workingSchedule } from "@/src/model/services/schedule.ts";
-import { isSameStack } from "@/src/model/services/sharing_group.ts";
 import { STACK_LABEL } from "@/src/core/stack/naming.ts";
 import { editedFiles, operate } from "../jobs/operate.ts";
 import { restartedSpec } from "@/src/model/services/restart.ts";
@@ -54,7 +50,7 @@ export const verb = defineVerb({
       const rows = await listedVolumes(context.client);
       for (const { Spec } of mounting) checkDataIsOn({ id: nodeId, name: node! }, Spec, rows);
     }
-    const chosen = noDeps ? services : await withDependents(context, services);
+    const chosen = withDependents(services, noDeps ? [] : await neighboursOf(context, services));
     const filesOf = await editedFiles(context, chosen, {});
     const Services = chosen.map((one) => ({
       ...{ ID: one.ID, Goal: "stable" as const, ...filesOf(one) },
@@ -68,27 +64,15 @@ export const verb = defineVerb({
   },
 });
 
-/** Adds the services that depend on these with `restart: true`, unless they are stopped. */
-export async function withDependents(
+/** The services among which `named` can have dependents. */
+async function neighboursOf(
   { client }: VerbContext,
   named: readonly ApiService[],
-): Promise<readonly ApiService[]> {
+): Promise<ApiService[]> {
   const [stack, ...more] = new Set(named.flatMap(({ Spec }) => Spec.Labels?.[STACK_LABEL] || []));
-  if (stack === undefined) return named;
+  if (stack === undefined) return [];
   const query = more.length > 0 ? {} : { filters: filtersText([], stackFilter(stack)) };
-  const others = (await client.get<ApiService[]>("/services", { query })).filter(({ ID, Spec }) =>
-    !named.some((one) => one.ID === ID) && !isStopped(Spec) && !isJobMode(modeOf(Spec)) &&
-    !workingSchedule(Spec)
-  );
-  const all = new Set(named);
-  for (const { Spec } of all) {
-    for (const other of others) {
-      if (isSameStack(Spec, other.Spec) && restartsWith(other.Spec).includes(Spec.Name ?? "")) {
-        all.add(other);
-      }
-    }
-  }
-  return [...all];
+  return await client.get("/services", { query });
 }
 
 /**
