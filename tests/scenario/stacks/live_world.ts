@@ -1,6 +1,6 @@
 /** The command line and the dashboard's code on a simulated cluster, whose time passes while they wait. */
 import { setImmediate } from "node:timers/promises";
-import { FakeAgent, refusal } from "@/cli/testing/fake_agent.ts";
+import { FakeAgent, refusal, type SeenRequest } from "@/cli/testing/fake_agent.ts";
 import { runFleet } from "@/cli/testing/fake_environment.ts";
 import type { Backend } from "@/src/api/backend.ts";
 import type { Person } from "@/src/model/access/person.ts";
@@ -73,6 +73,11 @@ export class LiveWorld implements AsyncDisposable {
     );
     await this.sim.pass(20);
     this.events.length = 0;
+  }
+
+  /** The requests that the command line has made. */
+  get requests(): readonly SeenRequest[] {
+    return this.#agent.requests;
   }
 
   service(key: string): Service {
