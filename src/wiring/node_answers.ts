@@ -39,7 +39,7 @@ import { hiddenFrom } from "../model/networks/hidden_routes.ts";
 import { renewalTime } from "../core/pki/renewal_schedule.ts";
 import type { ImageSupport, OverlaySupport } from "../model/nodes/node.ts";
 import type { WaitingTask } from "../roles/agent/resumption.ts";
-import type { NetworkState } from "../roles/agent/network_sync.ts";
+import type { NetworkState } from "../roles/agent/network_report.ts";
 
 import type { UiLinks } from "../api/routes/parts.ts";
 import { type NodeCalls, serveCalls } from "../roles/exchange/node_calls.ts";

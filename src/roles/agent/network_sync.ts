@@ -1,33 +1,29 @@
 import { Rest, untilBeat } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
 import { MissingProgram } from "../../base/installed.ts";
-import type { MeshKind } from "../../core/network/balancing/balancer.ts";
-import type { Balancing } from "../../core/network/balancing/balancing.ts";
 import { hasProxy } from "../../core/network/declared_ports.ts";
-import {
-  type EngineNames,
-  engineNames,
-  type Hides,
-  hidingNames,
-} from "../../core/network/names/engine_names.ts";
-import { nameTable } from "../../core/network/names/name_table.ts";
-import { avoiding, watchedPeers, watchedTasks } from "../../core/network/peers/avoidance.ts";
-import { NO_SILENT_PEERS, type SilentPeers } from "../../core/network/peers/detector.ts";
+import type { EngineNames, Hides } from "../../core/network/names/engine_names.ts";
+import { watchedPeers, watchedTasks } from "../../core/network/peers/avoidance.ts";
+import type { SilentPeers } from "../../core/network/peers/detector.ts";
 import { type SharedNetwork, sharedNetworks } from "../../core/network/peers/shared_networks.ts";
-import { applyToPicture, EMPTY_PICTURE, type Picture } from "../../core/network/picture.ts";
-import {
-  MAX_PROBLEMS,
-  type NetworkProblem,
-  type ProblemScope,
-} from "../../model/networks/network_problem.ts";
+import { EMPTY_PICTURE, type Picture } from "../../core/network/picture.ts";
+import type { NetworkProblem } from "../../model/networks/network_problem.ts";
 import type { OverlaySupport } from "../../model/nodes/node.ts";
 import type { Assignments } from "../../model/calls/session.ts";
 import { AuditNeed, type ChangeWatch } from "./audit_need.ts";
 import type { ConnectionResets } from "./connection_resets.ts";
 import { NetworkPasses, type PassOptions } from "./network_passes.ts";
+import { AUDIT_EVERY_MS, portsPauseMs, retryPauseMs } from "./network_pace.ts";
 import { NetworkWaiters } from "./network_waiters.ts";
 import type { PeerWatch } from "./peer_watch.ts";
 import type { ClosedApps } from "./closed_apps.ts";
+import {
+  describedProblems,
+  type NetworkState,
+  shownProblems,
+  subnetsByName,
+} from "./network_report.ts";
+import { type Silence, WantedNetworks } from "./wanted_networks.ts";
 
 export interface NetworkSyncOptions extends PassOptions {
   /**
@@ -46,39 +42,6 @@ export interface NetworkSyncOptions extends PassOptions {
   readonly resets?: ConnectionResets;
 }
 
-/** The current state of a node's overlay networks, as shown to users. */
-export interface NetworkState {
-  /** The load balancer in use; absent before the first check. */
-  readonly mesh?: MeshKind;
-  readonly networks: number;
-  /** Subnets by network name. */
-  readonly subnets: Readonly<Record<string, string>>;
-  /** The number of repairs since the agent started. A repair undoes another program's change. */
-  readonly drift: number;
-  /**
-   * The number of audits, which look for changes made by other programs. Includes audits that were
-   * skipped because the kernel reported no change.
-   */
-  readonly audits: number;
-  /** Problems on this node, keyed by what they concern, such as a network name or a port. */
-  readonly problems: Readonly<Record<string, string>>;
-  /** The missing program behind each of the problems that has this cause, by the same keys. */
-  readonly missing: Readonly<Record<string, string>>;
-  readonly balancing: Balancing;
-}
-
-/** The most problems in the node's answer about itself. */
-const MAX_LISTED = 256;
-/** How often the kernel's state is compared with the desired state. */
-const AUDIT_EVERY_MS = 10_000;
-/** Pause after a failure. It doubles with each further failure, up to the time between audits. */
-const RETRY_MS = 1_000;
-/**
- * Delay before rechecking a port that a task will soon release. The delay doubles with each further
- * check, up to the time between audits.
- */
-const PORTS_RETRY_MS = 250;
-
 /**
  * Keeps the node's overlay networks in sync with the desired state from the managers. Starts a pass
  * (`network_passes.ts`) when that state changes, and again after a failure. Every 10 s, a pass is
@@ -90,17 +53,12 @@ export class NetworkSync {
   readonly #passes: NetworkPasses;
   readonly #waiters: NetworkWaiters;
   readonly #need: AuditNeed;
+  readonly #wanted: WantedNetworks;
   #skippedAudits = 0;
-  #assigned: Picture = EMPTY_PICTURE;
-  #silentNodes = NO_SILENT_PEERS;
-  #silentTasks = NO_SILENT_PEERS;
   #onSilence: (silent: SilentPeers) => void = () => {};
   #onPortNews: () => void = () => {};
-  #hides: Hides | undefined;
   #portNews = "";
   #isAlone = false;
-  /** The assigned picture, changed to avoid the silent peers. */
-  #picture: Picture = EMPTY_PICTURE;
   /**
    * False until the managers have sent the desired state. Until then, the node's networks stay as
    * they are.
@@ -126,11 +84,10 @@ export class NetworkSync {
   #passingLooks = 0;
   readonly #rest = new Rest();
   #reweigh: () => void = () => {};
-  #engineNames: EngineNames | undefined;
-  #onNames: () => void = () => {};
 
   constructor(options: NetworkSyncOptions) {
     this.#options = options;
+    this.#wanted = new WantedNetworks(options);
     this.#need = new AuditNeed(() => options.watchChanges?.());
     this.#passes = new NetworkPasses(options, {
       wanted: () => this.#picture,
@@ -148,27 +105,20 @@ export class NetworkSync {
       picture: this.#picture,
       trouble: this.#trouble?.sentence,
     }));
-    options.peers?.onChange((silent) => {
-      this.#silentNodes = silent;
-      this.#avoid();
-    });
-    options.tasks?.onChange((silent) => {
-      this.#silentTasks = silent;
-      this.#avoid();
-    });
+    options.peers?.onChange((silent) => this.#avoid({ nodes: silent }));
+    options.tasks?.onChange((silent) => this.#avoid({ tasks: silent }));
   }
 
-  get #silent(): SilentPeers {
-    return new Map([...this.#silentNodes, ...this.#silentTasks]);
+  get #picture(): Picture {
+    return this.#wanted.picture;
   }
 
-  #avoid(): void {
-    this.#picture = avoiding(this.#assigned, this.#silent);
-    this.#tellNames();
+  #avoid(silence: Partial<Silence>): void {
+    this.#wanted.avoid(silence);
     this.#reweigh();
     this.#changed = this.#isUrgent = true;
     this.#rest.wake();
-    this.#onSilence(this.#silent);
+    this.#onSilence(this.#wanted.silent);
   }
 
   /** Sets the listener for the silent nodes and tasks. */
@@ -204,49 +154,33 @@ export class NetworkSync {
     this.#done = done;
     this.#passingLooks = 0;
     const before = this.#picture;
-    const assigned = applyToPicture(this.#assigned, assignments);
-    if (assigned !== this.#assigned) this.#picture = avoiding(assigned, this.#silent);
-    this.#assigned = assigned;
+    this.#wanted.apply(assignments);
     // Networks that are no longer wanted are about to be removed, so stop treating them as ready.
     // If a task needs such a network again, the task must wait for the next pass.
     this.#passes.dropUnwanted();
-    if (this.#picture !== before) this.#tellNames();
     if (assignments.kind === "complete") this.#told = true;
     if (this.#picture !== before || assignments.kind === "complete") this.#changed = true;
     this.#rest.wake();
   }
 
-  /**
-   * Updates the name server's table right away. The kernel is updated later, in a pass that may
-   * have to wait for the engine.
-   */
-  #tellNames(): void {
-    const picture = this.#picture;
-    this.#options.names.setTable(() => nameTable(picture));
-    this.#engineNames = undefined;
-    this.#hides = undefined;
-    this.#onNames();
-  }
-
   /** Undefined until the node knows the names on its networks. */
   hides(): Hides | undefined {
-    return this.#told ? this.#hides ??= hidingNames(this.#assigned) : undefined;
+    return this.#told ? this.#wanted.hides() : undefined;
   }
 
   /** Sets the listener for a change of the names. */
   onNames(listener: () => void): void {
-    this.#onNames = listener;
+    this.#wanted.onNames(listener);
   }
 
-  readonly engineMayAnswer: EngineNames = (...question) =>
-    (this.#engineNames ??= engineNames(this.#assigned, this.#options.nodeId))(...question);
+  readonly engineMayAnswer: EngineNames = (...question) => this.#wanted.engineNames()(...question);
 
   #watchPeers(): void {
     const { ready } = this.#passes.results();
     const { peers, tasks, nodeId } = this.#options;
     const isReady = (id: string) => ready.has(id);
-    peers?.watch(watchedPeers(this.#assigned, isReady));
-    tasks?.watch(this.#isAlone ? watchedTasks(this.#assigned, nodeId, isReady) : new Map());
+    peers?.watch(watchedPeers(this.#wanted.assigned, isReady));
+    tasks?.watch(this.#isAlone ? watchedTasks(this.#wanted.assigned, nodeId, isReady) : new Map());
   }
 
   /** Starts an audit at once, because the data path's address or MTU has changed. */
@@ -257,11 +191,13 @@ export class NetworkSync {
 
   /** Whether a task of the service gets new connections, as the managers last said. */
   isServed(id: string): boolean {
-    return this.#assigned.endpoints.values().some((one) => one.serviceId === id && one.serving);
+    return this.#wanted.assigned.endpoints.values().some((one) =>
+      one.serviceId === id && one.serving
+    );
   }
 
   sharedWith(nodeId: string): SharedNetwork[] {
-    return sharedNetworks(this.#assigned, this.#passes.usable, nodeId);
+    return sharedNetworks(this.#wanted.assigned, this.#passes.usable, nodeId);
   }
 
   /** The field of the node's description. Absent until the firewall was read. */
@@ -272,27 +208,9 @@ export class NetworkSync {
 
   /** The problems for the node's description, each once, and without the one in `told`. */
   described(told?: string): Pick<OverlaySupport, "Problems" | "Scopes"> {
-    const scopes = new Map<string, ProblemScope>();
-    for (const [, { sentence, scope, missing }] of this.#listed()) {
-      scopes.set(missing?.message ?? sentence, scope);
-    }
     // The managers still count on a lost peer, or it would not be watched.
-    const [nodeId = ""] = [...this.#silentNodes].find(([, silence]) => silence === "lost") ?? [];
-    const [shared] = this.sharedWith(nodeId);
-    if (shared) {
-      scopes.set(
-        `network traffic to the node at ${shared.peer.addr} gets no answer: check the firewalls between the two nodes`,
-        { Kind: "none" },
-      );
-    }
-    const Problems = [...scopes.keys()].filter((one) => one !== told).slice(0, MAX_PROBLEMS);
-    return Problems.length > 0 ? { Problems, Scopes: Problems.map((one) => scopes.get(one)!) } : {};
-  }
-
-  /** The problems to report. Those of single ports come last, so that they hide no other. */
-  #listed(): (readonly [string, NetworkProblem])[] {
-    const rank = ([, { scope }]: readonly [string, NetworkProblem]): number => scope.Port ? 1 : 0;
-    return [...this.#problems()].sort((a, b) => rank(a) - rank(b)).slice(0, MAX_LISTED);
+    const [shared] = this.sharedWith(this.#wanted.lostNode ?? "");
+    return describedProblems(this.#problems(), { lostAddress: shared?.peer.addr, told });
   }
 
   #problems(): ReadonlyMap<string, NetworkProblem> {
@@ -305,22 +223,15 @@ export class NetworkSync {
   }
 
   state(): NetworkState {
-    const { mesh, ...figures } = this.#passes.report();
-    const { lasting } = this.#passes.results();
-    const problems = this.#listed();
+    const { mesh, audits, ...figures } = this.#passes.report();
+    const { networks } = this.#picture;
     return {
       ...(mesh ? { mesh } : {}),
-      networks: this.#picture.networks.size,
-      subnets: Object.fromEntries(
-        [...this.#picture.networks].filter(([id]) => !lasting.has(id))
-          .map(([, { name, subnet }]) => [name, subnet]),
-      ),
+      networks: networks.size,
+      subnets: subnetsByName(networks, this.#passes.results().lasting),
       ...figures,
-      audits: figures.audits + this.#skippedAudits,
-      problems: Object.fromEntries(problems.map(([subject, { sentence }]) => [subject, sentence])),
-      missing: Object.fromEntries(
-        problems.flatMap(([subject, { missing }]) => missing ? [[subject, missing.program]] : []),
-      ),
+      audits: audits + this.#skippedAudits,
+      ...shownProblems(this.#problems()),
     };
   }
 
@@ -384,8 +295,7 @@ export class NetworkSync {
    * ended.
    */
   async removeAll(signal: AbortSignal): Promise<void> {
-    this.#picture = this.#assigned = EMPTY_PICTURE;
-    this.#tellNames();
+    this.#wanted.clear();
     await this.#options.closedApps?.openAll(signal);
     const removed = await this.#passes.runLast(signal);
     await this.#options.limits?.removeAll(signal);
@@ -446,13 +356,12 @@ export class NetworkSync {
       if (this.#changed) continue;
       this.#tellDone();
       failures = retry ? failures + 1 : 0;
-      const retryMs = Math.min(RETRY_MS * 2 ** (failures - 1), AUDIT_EVERY_MS);
       const auditMs = Math.max(0, nextAudit - clock.monotonic());
       // Ports that a task is about to release are checked again soon, so that the mesh takes them
       // over quickly.
       const isPassing = this.#passes.results().passingPorts.size > 0;
-      const portsMs = isPassing ? PORTS_RETRY_MS * 2 ** this.#passingLooks++ : Infinity;
-      const restMs = Math.min(retry ? retryMs : auditMs, portsMs);
+      const portsMs = isPassing ? portsPauseMs(this.#passingLooks++) : Infinity;
+      const restMs = Math.min(retry ? retryPauseMs(failures) : auditMs, portsMs);
       // An abort only interrupts a `#rest` that has already begun. So check here whether the signal
       // was aborted during the pass.
       if (signal.aborted) return;
