@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import type { Flow } from "@/src/core/network/balancing/stale_flows.ts";
 import type { Assignment, Assignments } from "@/src/model/calls/session.ts";
-import { publishing, setUp } from "@/tests/support/network_sync.ts";
+import { publishing, setUp } from "../../support/network_sync.ts";
 
 const WEB = { name: "web", published: 8080, since: "1" };
 const NO_RULES = { four: [], six: [], tables: [] };
