@@ -11,6 +11,7 @@ import { setup } from "./setup.ts";
 import { testEngines } from "./fetch_engine.ts";
 
 const BENCHES: Readonly<Record<string, () => Promise<{ run(): Promise<void> }>>> = {
+  verbs: () => import("@/tests/bench/verbs/run.ts"),
   deploy: () => import("@/tests/bench/deploy.ts"),
   up: () => import("@/tests/bench/up.ts"),
   "full-node": () => import("@/tests/bench/full_node.ts"),
@@ -19,8 +20,6 @@ const BENCHES: Readonly<Record<string, () => Promise<{ run(): Promise<void> }>>>
   pulls: () => import("@/tests/bench/pulls.ts"),
   "safe-update": () => import("@/tests/bench/safe_update.ts"),
   clone: () => import("@/tests/bench/clone.ts"),
-  cli: () => import("@/tests/bench/cli.ts"),
-  lab: () => import("@/tests/bench/lab.ts"),
   idle: () => import("@/tests/bench/idle.ts"),
   memory: () => import("@/tests/bench/memory.ts"),
   images: () => import("@/tests/bench/images.ts"),
@@ -77,6 +76,7 @@ const ON_NEWEST_ENGINE = [
   "standby",
   "standby-outages",
   "up",
+  "verbs",
   "years",
 ];
 const suite = ON_NEWEST_ENGINE.includes(Deno.args[0]!) ? "sid" : "bookworm";

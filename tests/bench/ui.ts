@@ -1,7 +1,6 @@
 /**
- * Measures the dashboard in Debian's Chromium: download size, time until the first task is drawn,
- * memory use, and the work per frame while tasks change. No real cluster runs; the data comes from
- * an in-memory store.
+ * Measures the dashboard in Debian's Chromium: download size, memory use, and the work per frame
+ * while tasks change. No real cluster runs; the data comes from an in-memory store.
  */
 import type { Page } from "playwright-core";
 import { realClock, realRandom } from "@/src/adapters/host/real_clock.ts";
@@ -19,7 +18,6 @@ import { logins } from "@/src/features/accounts/handlers/log_in.ts";
 
 const TASKS = 5_000;
 const NODES = 100;
-const ROUNDS = 7;
 /** The load while frames are measured: `CHANGES` tasks change every `CHANGE_EVERY_MS`. */
 const CHANGES = 50;
 const CHANGE_EVERY_MS = 100;
@@ -28,8 +26,6 @@ const MEASURE_MS = 6_000;
 export interface UiFigures {
   /** Size of all files of the page, compressed. */
   readonly bytes: number;
-  /** Median time from navigation until the first task is drawn, in milliseconds. */
-  readonly firstTasksMs: number;
   /** Size of the page's JavaScript heap. */
   readonly heapBytes: number;
   /** Work of the main thread for each drawn frame, in milliseconds: median and 95th percentile. */
@@ -71,7 +67,6 @@ async function serveFakeUi(tasks: number, port: number) {
     cluster,
     bytes: [...assets.values()].reduce((sum, { gzip }) => sum + gzip.length, 0),
     link: () => `${server.url}/#link=${sessions.createLink("operator", "bench")}`,
-    url: server.url,
     close: async () => {
       ui.close();
       await server.close();
@@ -86,17 +81,9 @@ async function measureUi(tasks = TASKS, measureMs = MEASURE_MS): Promise<UiFigur
     const page = await browser.newPage({ viewport: { width: 1280, height: 860 } });
     await page.goto(`${served.link()}/topology`);
     await page.waitForSelector(".box");
-    const times: number[] = [];
-    for (let i = 0; i < ROUNDS; i++) {
-      await page.goto("about:blank");
-      await page.goto(`${served.url}/#/topology`);
-      await page.waitForSelector(".box");
-      times.push(await page.evaluate(() => performance.now()));
-    }
     const { frames, heapBytes } = await measureFrames(page, served.cluster, measureMs);
     return {
       bytes: served.bytes,
-      firstTasksMs: quantile(times, 0.5),
       heapBytes,
       frameMs: quantile(frames, 0.5),
       frame95Ms: quantile(frames, 0.95),
@@ -181,7 +168,6 @@ export async function run(): Promise<void> {
     const figures = await measureUi(tasks);
     console.log(
       `${tasks} tasks on ${NODES} nodes: ${(figures.bytes / 1024).toFixed(0)} KiB of page, ` +
-        `first tasks drawn after ${figures.firstTasksMs.toFixed(0)} ms, ` +
         `${(figures.heapBytes / 1e6).toFixed(0)} MB of heap, ` +
         `work of a frame ${figures.frameMs.toFixed(1)} ms (95 %: ${
           figures.frame95Ms.toFixed(1)
