@@ -11,16 +11,16 @@ export const verb = defineVerb({
         "fleet man --output /usr/local/share/man/man1",
       ),
   async run(context, words, { output }) {
-    const pages = await everyPage(context);
     if (words.length > 0) {
       const name = ["fleet", ...words].join("-");
-      const page = pages.get(name);
-      if (page === undefined) {
+      const found = allCommands(context).find(({ path }) => pageName(path) === name);
+      if (found === undefined) {
         context.warn(`there is no manual page ${name}`);
         return 2;
       }
-      return context.env.stdout.write(page);
+      return context.env.stdout.write(await pageOf(found, context.env.build.version));
     }
+    const pages = await everyPage(context);
     const folder = output ?? ".";
     for (const [name, page] of pages) {
       await context.env.replaceFile(`${folder}/${name}.1`, new TextEncoder().encode(page), 0o644);
@@ -34,29 +34,43 @@ export async function everyPage(
   { env, commands }: Pick<VerbContext, "env" | "commands">,
 ): Promise<Map<string, string>> {
   const pages = new Map<string, string>();
-  const { version } = env.build;
-  const visit = async (path: string, entry: Entry): Promise<void> => {
-    const children = Object.entries(entry.verbs ?? {});
-    const command = new FleetCommand(path);
-    if (entry.load) (await entry.load()).verb.define(command);
-    (await entry.group?.())?.(command);
-    const isDefined = entry.load ?? entry.group;
-    pages.set(
-      path.replaceAll(" ", "-"),
-      manPage({
-        path,
-        summary: entry.summary,
-        usage: isDefined ? command.usage() : "COMMAND",
-        after: isDefined ? helpAfter(command) : path === "fleet" ? EXIT_CODES_HELP : "",
-        children: children.map(([name, { summary }]) => ({ name, summary })),
-        version,
-        ...(isDefined ? { command } : {}),
-      }),
-    );
-    for (const [name, child] of children) await visit(`${path} ${name}`, child);
-  };
-  await visit("fleet", { summary: "Run services on a cluster of Docker hosts", verbs: commands });
+  for (const command of allCommands({ commands })) {
+    pages.set(pageName(command.path), await pageOf(command, env.build.version));
+  }
   return pages;
+}
+
+interface NamedEntry {
+  /** The full command name, such as `fleet service create`. */
+  readonly path: string;
+  readonly entry: Entry;
+}
+
+const pageName = (path: string): string => path.replaceAll(" ", "-");
+
+/** Loads no verb's code. */
+function allCommands({ commands }: Pick<VerbContext, "commands">): NamedEntry[] {
+  const visit = (path: string, entry: Entry): NamedEntry[] => [
+    { path, entry },
+    ...Object.entries(entry.verbs ?? {}).flatMap(([name, verb]) => visit(`${path} ${name}`, verb)),
+  ];
+  return visit("fleet", { summary: "Run services on a cluster of Docker hosts", verbs: commands });
+}
+
+async function pageOf({ path, entry }: NamedEntry, version: string): Promise<string> {
+  const command = new FleetCommand(path);
+  if (entry.load) (await entry.load()).verb.define(command);
+  (await entry.group?.())?.(command);
+  const isDefined = entry.load ?? entry.group;
+  return manPage({
+    path,
+    summary: entry.summary,
+    usage: isDefined ? command.usage() : "COMMAND",
+    after: isDefined ? helpAfter(command) : path === "fleet" ? EXIT_CODES_HELP : "",
+    children: Object.entries(entry.verbs ?? {}).map(([name, { summary }]) => ({ name, summary })),
+    version,
+    ...(isDefined ? { command } : {}),
+  });
 }
 
 /** The text added by `addHelpText("after", …)`, without the rest of the help. */
@@ -82,7 +96,7 @@ interface Page {
 
 /** Renders a section 1 manual page, using the roff macros of man(7). */
 function manPage(page: Page): string {
-  const name = page.path.replaceAll(" ", "-");
+  const name = pageName(page.path);
   const lines = [
     `.TH ${name.toUpperCase().replaceAll("-", "\\-")} 1 "" "fleet ${page.version}" "fleet"`,
     ".SH NAME",
