@@ -130,6 +130,12 @@ export const FAULT_KINDS = {
     sentence: "the cluster's copy of an image failed, so its tasks depend on the image's registry",
     wayOut: "look at its agent's log: journalctl -u fleet",
   },
+  "image-unstored": {
+    afterMs: MINUTE_MS,
+    forMs: Infinity,
+    sentence: "it cannot store an image in the cluster, so only its Docker Engine has that image",
+    wayOut: "make room on its disk, or look at its agent's log: journalctl -u fleet",
+  },
   "state-unstored": {
     ...RETRIED,
     sentence: "its agent cannot store its state",

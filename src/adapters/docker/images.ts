@@ -3,6 +3,7 @@ import { usualArchitecture } from "../../model/nodes/architecture.ts";
 import { messageOf } from "../../base/errors.ts";
 import { Semaphore } from "../../base/semaphore.ts";
 import { type PullProblem, pullProblem } from "../../model/images/pull_problem.ts";
+import { isPinnedById } from "../../model/images/pinned_by_id.ts";
 import { registryOf } from "../../model/images/registry_login.ts";
 import { taggedImage } from "../../model/images/tagged_image.ts";
 import { runsHere } from "./emulation.ts";
@@ -250,6 +251,8 @@ export class Images {
       ? await this.#find(image, signal) ?? await this.#nameAgain(image, signal)
       : undefined;
     if (here && fits(here.Architecture)) return await this.#checked(image, here);
+    const byId = await this.#findById(image, signal);
+    if (byId?.Id && fits(byId.Architecture)) return await this.#checked(byId.Id, byId);
     // The cluster keeps only the variants for its nodes' own architectures.
     const shared = fits(this.#machine())
       ? await this.#fromCluster(image, registryAuth, pull)
@@ -290,6 +293,12 @@ export class Images {
     await engineCall(this.#engine, "POST", `/images/${digest}/tag?${query}`, { signal });
     this.#sources.pulled?.(`${name}:${tag}`);
     return await this.#find(image, signal);
+  }
+
+  async #findById(image: string, signal: AbortSignal): Promise<ImageJson | undefined> {
+    const id = digestIn(image);
+    const found = id === undefined ? undefined : await this.#find(id, signal);
+    return found && isPinnedById(image, found) ? found : undefined;
   }
 
   /** Pulls the image that was pushed to the cluster under this name, or else its rescued copy. */

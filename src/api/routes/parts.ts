@@ -50,6 +50,8 @@ export interface FeatureParts {
     share(image: string, auth: string | undefined, signal: AbortSignal): Promise<boolean>;
     /** Stores an image of this node's engine in the cluster, and returns its digest there. */
     keep(id: string, as: { name: string; tag: string }, signal: AbortSignal): Promise<string>;
+    /** Like `keep`, but only notes the image, and stores it a few seconds later. */
+    keepLater(id: string, as: { name: string; tag: string }): Promise<void>;
     /** Whether this node has moved its engine's tag to this image for a task, and nobody has pulled it. */
     isMovedTag(tag: string, id: string): boolean;
   };

@@ -32,6 +32,10 @@ export class FakeImages {
   failure: (name: string) => string | undefined = () => undefined;
   /** The year in which builds move their tags. */
   year = 2026;
+  /** The size of the images that are made from now on. */
+  size = 1;
+  /** The ids of the images that the node will store after their app's start. */
+  readonly pending = new Set<string>();
   #tags = 0;
 
   /** Moves a tag in the registry, and returns the reference with the new digest. */
@@ -110,6 +114,7 @@ export class FakeImages {
     const Id = `sha256:${number}${word.padStart(63, "0")}`;
     const image = {
       Id,
+      Size: this.size,
       Created: new Date(Date.UTC(2025, 0, this.hasOneDate ? 1 : number)).toISOString(),
       RepoDigests: isPushed ? [`${tag.split(":")[0]}@${Id}`] : [],
       Config: { Volumes: tag.startsWith("postgres") ? { "/var/lib/pg": {} } : {} },

@@ -125,6 +125,7 @@ export class World implements AsyncDisposable {
       share: () => Promise.resolve(false),
       isMovedTag: (tag, id) => this.images.moved === `${tag}@${id}`,
       keep: (id, as) => this.#keep(id, as),
+      keepLater: (id) => Promise.resolve(void this.images.pending.add(id)),
     },
     backend: {
       call: (...given) => this.#call(...given),

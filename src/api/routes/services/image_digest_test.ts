@@ -60,6 +60,7 @@ Deno.test("the engine has its own time after the leader's lookups have timed out
       lookUp: async () => void pass(5_000),
       share: async () => false,
       keep: async () => "",
+      keepLater: async () => {},
       isMovedTag: () => false,
     });
     const given = btoa(JSON.stringify({ username: "ann", password: "expired" }));

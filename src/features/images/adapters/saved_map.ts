@@ -35,6 +35,16 @@ export class SavedMap<Value> {
     if (this.#entries.size > MAX_ENTRIES) {
       this.#entries = new Map([...this.#entries].slice(-MAX_ENTRIES));
     }
+    return this.#writeInTurn();
+  }
+
+  /** Resolves once the file has lost the entry. */
+  delete(key: string): Promise<void> {
+    this.#entries.delete(key);
+    return this.#writeInTurn();
+  }
+
+  #writeInTurn(): Promise<void> {
     const written = this.#writing.then(() => this.#write());
     this.#writing = written.catch(() => {});
     return written;

@@ -29,10 +29,11 @@ export function usedImages(view: View): Map<string, string[]> {
     use(Spec.TaskTemplate?.ContainerSpec?.Image, Spec.Name ?? ID);
     use(PreviousSpec?.TaskTemplate?.ContainerSpec?.Image, Spec.Name ?? ID);
   }
+  // A spec names an engine's image by its digest or by its id, as `copyById` explains.
   const fromEngines = new Set<string | undefined>();
   const rescued = new Set<string>();
-  for (const { Digest, Tags, Rescues = [] } of view.all("image")) {
-    if (Tags.some(isEngineTag)) fromEngines.add(Digest);
+  for (const { Digest, Blobs, Tags, Rescues = [] } of view.all("image")) {
+    if (Tags.some(isEngineTag)) fromEngines.add(Digest).add(Blobs[0]?.Digest ?? Digest);
     for (const image of Rescues) rescued.add(image);
   }
   for (const { Services } of keptVersions(view)) {

@@ -1,4 +1,5 @@
 import type { View } from "@/src/model/view.ts";
+import { copyById } from "../model/engine_copy.ts";
 import { isReachable } from "../model/stored_images.ts";
 import { clusterImage, storedAs } from "@/src/model/images/cluster_image.ts";
 
@@ -22,6 +23,8 @@ export function missingImages(view: View, withIndexes = false): Map<string, stri
       const { Image = "", PullOptions } = spec?.TaskTemplate?.ContainerSpec ?? {};
       const copy = clusterImage(Image) ? undefined : storedAs(Image);
       if (!copy || stored.has(`${copy.name}@${copy.reference}`)) continue;
+      const byId = copyById(view, Image);
+      if (byId && isReachable(view, byId)) continue;
       missing.set(Image, missing.get(Image) ?? PullOptions?.RegistryAuth);
     }
   }

@@ -4,7 +4,7 @@ import { runPool } from "@/src/base/worker_pool.ts";
 import { findImage, isReachable } from "../model/stored_images.ts";
 import { MAX_MANIFEST_BYTES, readManifest } from "../core/manifest.ts";
 import { neededParts } from "../core/needed_parts.ts";
-import { isEngineTag } from "../model/engine_copy.ts";
+import { copyById, isEngineTag } from "../model/engine_copy.ts";
 import type { Image, PushedImage } from "../model/image.ts";
 import type { View } from "@/src/model/view.ts";
 import type { StoredFiles } from "../model/calls.ts";
@@ -95,6 +95,8 @@ export class PublicImages {
     if (!stored) return false;
     if (this.find(stored.name, stored.reference)) return true;
     const { store } = this.#options;
+    // No registry has such an image, and nodes pull its copy under another digest.
+    if (copyById(store, image)) return false;
     const known = findImage(store, stored.name, stored.reference);
     const isThere = known !== undefined && isReachable(store, known);
     if (!this.#isWorthIt()) return isThere && known.Tags.some(isEngineTag);

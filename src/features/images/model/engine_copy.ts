@@ -4,6 +4,7 @@
  */
 import { clusterImage, IMAGE_REGISTRY, storedAs } from "@/src/model/images/cluster_image.ts";
 import type { View } from "@/src/model/view.ts";
+import type { Image } from "./image.ts";
 
 const MARK = /^engine-[0-9a-f]{32}$/;
 
@@ -15,6 +16,19 @@ export function engineCopy(image: string, id: string): { name: string; tag: stri
 
 export const isEngineTag = (tag: string): boolean => MARK.test(tag);
 
+/**
+ * The copy of an image that a spec names by its id in the classic store. That id is the digest of the
+ * image's configuration, which is the first file of a manifest.
+ */
+export function copyById(view: View, image: string): Image | undefined {
+  const stored = clusterImage(image) ? undefined : storedAs(image);
+  if (!stored) return undefined;
+  return Iterator.from(view.all("image")).find(({ Name, Digest, Blobs, Tags }) =>
+    Name === stored.name && Digest !== stored.reference &&
+    Blobs[0]?.Digest === stored.reference && Tags.some(isEngineTag)
+  );
+}
+
 /** Whether the cluster has this image from an engine, so that no registry can bring it back. */
 export function isFromEngine(view: View, image: string): boolean {
   const stored = clusterImage(image) ? undefined : storedAs(image);
@@ -22,7 +36,7 @@ export function isFromEngine(view: View, image: string): boolean {
   for (const { Name, Digest, Tags } of view.all("image")) {
     if (Name === stored.name && Digest === stored.reference) return Tags.some(isEngineTag);
   }
-  return false;
+  return copyById(view, image) !== undefined;
 }
 
 /**

@@ -3,7 +3,7 @@ import { settingsOf } from "@/src/model/containers/container_settings.ts";
 import { clusterImage, clusterReference, storedAs } from "@/src/model/images/cluster_image.ts";
 import type { Service } from "@/src/model/services/service.ts";
 import type { View } from "@/src/model/view.ts";
-import { isEngineTag } from "./engine_copy.ts";
+import { copyById, isEngineTag } from "./engine_copy.ts";
 import type { Image } from "./image.ts";
 
 /**
@@ -24,7 +24,7 @@ export function imageWithout(view: View, service: Service, deadId: string): Avai
     const pushed = storedImage(view, clusterImage(clusterReference(reference)));
     return isKeptElsewhere(view, pushed, deadId) ? "available" : "unproven";
   }
-  const image = storedImage(view, stored);
+  const image = storedImage(view, stored) ?? copyById(view, reference);
   if (clusterImage(reference) || image?.Tags.some(isEngineTag)) {
     return isKeptElsewhere(view, image, deadId) ? "available" : "unavailable";
   }

@@ -7,6 +7,7 @@ import { storedAs } from "@/src/model/images/cluster_image.ts";
 import { withoutDigest } from "@/src/model/images/image_digest.ts";
 import { bool, type Infer, list, obj, str } from "@/src/model/json.ts";
 import type { Applied, View } from "@/src/model/view.ts";
+import { copyById } from "./engine_copy.ts";
 import { type Image, PushedImage } from "./image.ts";
 
 /** The stored image `name@digest` replaces `image`. */
@@ -30,7 +31,7 @@ export const rescueName = (image: string): string =>
 /** The copy that replaces the image that a spec names so. */
 export function rescuedImage(view: View, image: string): Image | undefined {
   for (const copy of view.all("image")) if (copy.Rescues?.includes(image)) return copy;
-  return undefined;
+  return copyById(view, image);
 }
 
 /** Whether a stored image replaces other images than before this change. */

@@ -34,6 +34,7 @@ import { runHelper } from "@/src/adapters/host/run_helper.ts";
 import { realClock } from "@/src/adapters/host/real_clock.ts";
 import { isOnPath } from "@/src/base/installed.ts";
 import { helperProgram, isHelperName } from "../model/logins.ts";
+import { PendingImages } from "../adapters/pending_images.ts";
 import { engineCopy, heldName } from "../model/engine_copy.ts";
 import { engineFind } from "@/src/adapters/docker/engine.ts";
 import { digestIn, withoutDigest } from "@/src/model/images/image_digest.ts";
@@ -58,6 +59,7 @@ export class OwnImages {
   readonly #cleanup: ImageCleanup;
   readonly #classic: ClassicStore;
   readonly #tags: MovedTags;
+  readonly #pending: PendingImages;
   readonly #local: LocalImages;
   readonly #host: Host;
   readonly #closed = new AbortController();
@@ -75,6 +77,16 @@ export class OwnImages {
     );
     this.#cleanup = new ImageCleanup(dataDir, engine, this.files, logger);
     this.#tags = new MovedTags(engine, `${dataDir}/images/moved_tags.json`);
+    this.#pending = new PendingImages({
+      path: `${dataDir}/images/pending.json`,
+      clock: realClock,
+      logger,
+      store: async (id, target, signal) => {
+        if (!await engineFind(engine, `/images/${id}/json`, signal)) return false;
+        await this.keep(id, target, signal);
+        return true;
+      },
+    });
     const pack = packInProcess(ownCommand());
     this.#classic = new ClassicStore(`${dataDir}/images/layers.json`, pack);
     this.#local = {
@@ -106,10 +118,12 @@ export class OwnImages {
     const { port } = parseHostPort(IMAGE_REGISTRY, 0);
     this.#registry = await serveLoopback(port, (request) => app.fetch(request), this.#host.logger);
     this.#cleanup.start(cluster, (name) => this.#tags.notePull(name));
+    this.#pending.start();
   }
 
   async close(): Promise<void> {
     this.#closed.abort();
+    await this.#pending.close();
     await this.#cleanup.close();
     await this.#registry?.close();
     await this.files.close();
@@ -180,7 +194,11 @@ export class OwnImages {
     return stored.Digest;
   }
 
-  /** Only containerd's store can give a digest back as it is. There, the digest is the id. */
+  keepLater(id: string, target: ImportTarget): Promise<void> {
+    return this.#pending.add(id, target);
+  }
+
+  /** Only an image whose digest is its id can be stored: one of containerd's store, or a pending one. */
   async #maybeStore(
     { image, onlyHeld }: { readonly image: string; readonly onlyHeld: boolean },
     signal: AbortSignal,
@@ -189,6 +207,7 @@ export class OwnImages {
     const digest = digestIn(image) ?? "";
     const target = isDigest(digest) ? engineCopy(tag, digest) : undefined;
     if (!target) return false;
+    if (await abortable(this.#pending.storeNow(target), signal)) return true;
     const path = `/images/${encodeURIComponent(onlyHeld ? heldName(tag) : digest)}/json`;
     const found = await engineFind<{ Id: string }>(this.#host.engine, path, signal);
     return found?.Id === digest && await this.keep(digest, target, signal) === digest;

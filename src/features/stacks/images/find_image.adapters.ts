@@ -7,6 +7,8 @@ import {
 } from "@/src/adapters/docker/engine.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { copyOf } from "@/src/model/images/cluster_image.ts";
+import { digestIn } from "@/src/model/images/image_digest.ts";
+import { isPinnedById } from "@/src/model/images/pinned_by_id.ts";
 import { isImageReference } from "@/src/model/images/image_reference.ts";
 import { LOOKUP_MS } from "@/src/model/images/pinned_image.ts";
 import { pullProblem } from "@/src/model/images/pull_problem.ts";
@@ -27,6 +29,9 @@ export async function findImage(
   for (const name of new Set([image, copyOf(image) ?? image])) {
     if (await engineFind(engine, `/images/${name}/json`, signal)) return "here";
   }
+  const id = digestIn(image);
+  const byId = id && await engineFind<{ Id: string }>(engine, `/images/${id}/json`, signal);
+  if (byId && isPinnedById(image, byId)) return "here";
   if (!asksRegistry) return "nowhere";
   const limit = AbortSignal.any([signal, AbortSignal.timeout(LOOKUP_MS.leader)]);
   try {

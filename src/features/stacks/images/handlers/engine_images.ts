@@ -3,13 +3,16 @@ import type { RouteParts } from "@/src/api/routes/parts.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { copyOf } from "@/src/model/images/cluster_image.ts";
 import { digestIn } from "@/src/model/images/image_digest.ts";
+import { isPinnedById } from "@/src/model/images/pinned_by_id.ts";
 
 const ASK_TIMEOUT_MS = 30_000;
 
 /** The fields of an engine's image inspection that a plan reads. */
 export interface EngineImage {
   readonly Id: string;
+  readonly Size?: number;
   readonly Created?: string;
+  readonly RepoTags?: readonly string[] | null;
   readonly Metadata?: { readonly LastTagTime?: string };
   readonly RepoDigests?: readonly string[] | null;
   readonly Config?: {
@@ -35,14 +38,18 @@ export class EngineImages {
   }
 
   /**
-   * Looks for the image under its own name, and then under the name of the cluster's copy.
+   * Looks for the image under its own name, under the name of the cluster's copy, and by its id.
    * @throws FleetError unavailable
    */
   async byName(image: string): Promise<EngineImage | undefined> {
     const found = await this.#get<EngineImage>(`/images/${image}/json`);
     if (found) return found;
     const copy = copyOf(image);
-    return copy ? await this.#get<EngineImage>(`/images/${copy}/json`) : undefined;
+    if (!copy) return undefined;
+    const copied = await this.#get<EngineImage>(`/images/${copy}/json`);
+    if (copied) return copied;
+    const byId = await this.#get<EngineImage>(`/images/${digestIn(image)}/json`);
+    return byId && isPinnedById(image, byId) ? byId : undefined;
   }
 
   /** @throws FleetError unavailable */

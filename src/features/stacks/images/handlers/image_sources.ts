@@ -15,6 +15,8 @@ import { type EngineImage, EngineImages } from "./engine_images.ts";
 import { type Pulled, pullForDeployment } from "./pull_for_deployment.ts";
 
 const STORE_TIMEOUT_MS = 30 * 60_000;
+/** A smaller image is stored in less time than its container needs to start. */
+const LARGE_IMAGE_BYTES = 50 * 1024 * 1024;
 
 export class ImageSources {
   /** For the questions whose answers are not kept. */
@@ -65,12 +67,34 @@ export class ImageSources {
     return this.#pulls.get(image);
   }
 
-  /** Stores an image of the engine in the cluster, and returns its digest there. */
-  storeInCluster(id: string, target: { name: string; tag: string }): Promise<string | undefined> {
+  /**
+   * Stores an image of the engine in the cluster, and returns the digest for a spec. If the image is
+   * stored after the app's start, that is its id.
+   */
+  storeInCluster(
+    { Id: id, Size = 0 }: EngineImage,
+    target: { name: string; tag: string },
+  ): Promise<string | undefined> {
     return once(this.#stored, `${target.name} ${id}`, async () => {
+      const { publicImages } = this.#parts;
+      if (publicImages && Size >= LARGE_IMAGE_BYTES && await this.#mayStoreLater(target.name)) {
+        await publicImages.keepLater(id, target);
+        return id;
+      }
       const signal = AbortSignal.any([this.#signal, AbortSignal.timeout(STORE_TIMEOUT_MS)]);
-      return await this.#parts.publicImages?.keep(id, target, signal);
+      return await publicImages?.keep(id, target, signal);
     });
+  }
+
+  /**
+   * Other nodes need the copy at once. And a later version of an image shares most of its layers
+   * with the stored one, so it is quick to store.
+   */
+  async #mayStoreLater(name: string): Promise<boolean> {
+    const { value: isFirst } = await this.#parts.own.read((view) =>
+      Iterator.from(view.all("image")).every(({ Name }) => Name !== name)
+    );
+    return isFirst && await this.isOnlyNode();
   }
 
   /**

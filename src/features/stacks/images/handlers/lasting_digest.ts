@@ -50,7 +50,7 @@ async function maybeStore(
   if (origin === "registry") return digest;
   // If the registry does not answer, a copy is worth its room only if other nodes need it.
   if (origin === "engine" || !await sources.isOnlyNode()) {
-    const stored = await sources.storeInCluster(image.Id, copy).catch((error) =>
+    const stored = await sources.storeInCluster(image, copy).catch((error) =>
       warn(withCause(`${tag} was not stored in the cluster, so only this node has it`, error))
     );
     if (stored) return stored;

@@ -79,7 +79,9 @@ async function isLaterWithoutDates(
   const isNewestInRegistry = digest === inRegistry?.Descriptor?.digest;
   if (isNewestInRegistry) return true;
 
-  const hasRunBefore = choice.earlier.has(`${local.tag}@${digest}`);
+  const hasRunBefore = [digest, local.image.Id].some((pin) =>
+    choice.earlier.has(`${local.tag}@${pin}`)
+  );
   if (hasRunBefore) return false;
 
   if (!inRegistry && hasTagMoved(local, last, choice)) return true;

@@ -167,10 +167,11 @@ async function keepsLastImage(
   choice: Choice,
 ): Promise<boolean> {
   const { sources, observed } = choice;
-  const isSameImage = digestInPin(last) === knownDigest(local, observed);
-  // A node that has joined since may need an image that only this engine has. `lastingDigest`
-  // stores such an image in the cluster.
-  if (isSameImage && !await sources.isOnlyNode()) await lastingDigest(local, choice);
+  const known = knownDigest(local, observed);
+  const isSameImage = [known, local.image.Id].includes(digestInPin(last));
+  // `lastingDigest` stores an image that only this engine has. A node that has joined since may
+  // need it, or the copy after the app's start is still missing.
+  if (isSameImage && (!known || !await sources.isOnlyNode())) await lastingDigest(local, choice);
   if (isSameImage || await isRebuildOfRunning(service, local, last, sources)) {
     // The alias lets later steps of the plan find the engine's image under the name `last`.
     sources.addAlias(last, local.image);
