@@ -22,7 +22,9 @@ export const NODES: Scene = {
     { fleet: "network wireguard on" },
     { fleet: "network wireguard status", reads: true, mayReport: true },
     { fleet: "network wireguard off --yes" },
+    { run: "fleet network create --driver overlay --opt encrypted sealed" },
     { fleet: "network rotate-keys" },
+    { run: "fleet network rm sealed" },
     { fleet: "ca --rotate -q", peer: "docker swarm ca --rotate -q", note: "a new root" },
     { fleet: "node rename h2 second" },
     { fleet: "leave --yes", on: "h2" },
@@ -43,7 +45,6 @@ export const MANAGER: Scene = {
     { run: "ip address add ${H1%.*}.201/24 dev eth0" },
     { fleet: "address --yes ${H1%.*}.201" },
     { run: "fleet address --yes $H1" },
-    { fleet: "upgrade --yes --unsigned --from $EXECUTABLE" },
     { run: "fleet update --autolock=true; fleet unlock-key -q >$ROOT/unlock-key" },
     { run: "docker swarm update --autolock=true", on: "peer" },
     { fleet: "unlock-key", peer: "docker swarm unlock-key", reads: true },
@@ -55,6 +56,8 @@ export const MANAGER: Scene = {
     { run: "eventually fleet update --autolock=false" },
     { fleet: "registry logout $REGISTRY" },
     { run: "fleet registry login -u $REGISTRY_USER --password-stdin $REGISTRY <$ROOT/password" },
+    // The lab loses track of the new agent's process, so no later step can stop it alone.
+    { fleet: "upgrade --yes --unsigned --from $EXECUTABLE" },
   ],
 };
 
