@@ -51,3 +51,7 @@ export function heldName(image: string): string {
 /** The digests of a stored image's manifests; undefined if the cluster lacks the image. */
 export const storedManifests = (view: View, digest: string): readonly string[] | undefined =>
   [...view.all("image")].find(({ Digest }) => Digest === digest)?.Manifests;
+
+/** Whether the cluster stores any image under this name. */
+export const hasRepository = (view: View, name: string): boolean =>
+  Iterator.from(view.all("image")).some(({ Name }) => Name === name);

@@ -5,7 +5,7 @@
 import type { RouteParts } from "@/src/api/routes/parts.ts";
 import { distribution } from "@/src/api/routes/services/image_digest.ts";
 import { type LookupLogins, lookupLogins } from "@/src/api/routes/services/lookup_logins.ts";
-import { storedManifests } from "@/src/features/images/model/engine_copy.ts";
+import { hasRepository, storedManifests } from "@/src/features/images/model/engine_copy.ts";
 import { settingsOf } from "@/src/model/containers/container_settings.ts";
 import { withoutDigest } from "@/src/model/images/image_digest.ts";
 import type { Distribution } from "@/src/model/images/pinned_image.ts";
@@ -91,10 +91,8 @@ export class ImageSources {
    * with the stored one, so it is quick to store.
    */
   async #mayStoreLater(name: string): Promise<boolean> {
-    const { value: isFirst } = await this.#parts.own.read((view) =>
-      Iterator.from(view.all("image")).every(({ Name }) => Name !== name)
-    );
-    return isFirst && await this.isOnlyNode();
+    const { value: isKnown } = await this.#parts.own.read((view) => hasRepository(view, name));
+    return !isKnown && await this.isOnlyNode();
   }
 
   /**
