@@ -1,5 +1,6 @@
 /** Shows the tasks of a project as Docker Compose shows containers: one for each replica. */
 import { FleetError, kindOf } from "@/src/base/errors.ts";
+import { runPool } from "@/src/base/worker_pool.ts";
 import type { ApiService, ApiTask } from "@/src/client/api_types.ts";
 import type { ApiClient } from "@/src/client/client.ts";
 import { filtersText, segment } from "@/src/client/query.ts";
@@ -115,6 +116,20 @@ function stateOf({ Status, RestartsAt, CreateOnly }: ApiTask): Container["state"
   if (isDown(Status)) return shownState(Status) === "restarting" ? "restarting" : "exited";
   if (Status.State === "running") return "running";
   return isTerminal(Status.State) ? "exited" : RestartsAt ? "restarting" : "created";
+}
+
+/** The most requests about containers that a verb has under way. */
+const MAX_REQUESTS = 8;
+
+/**
+ * Calls `work` for several containers at a time, and returns the results in their order.
+ * @throws the first failure, after all other containers have had their turn
+ */
+export function forContainers<R>(
+  containers: readonly Container[],
+  work: (container: Container) => Promise<R>,
+): Promise<R[]> {
+  return runPool(containers, { limit: MAX_REQUESTS, onError: "continue" }, work);
 }
 
 export const isRunning = ({ state }: Container): boolean => state === "running";

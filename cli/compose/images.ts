@@ -1,10 +1,10 @@
-import { ApiError } from "@/src/client/client.ts";
+import { type ApiClient, ApiError } from "@/src/client/client.ts";
 import { taggedImage } from "@/src/model/images/tagged_image.ts";
 import { printJson } from "../json_flag.ts";
 import { ago, bytesText, shortId } from "../render/text.ts";
 import { choice } from "../spec/values.ts";
 import { defineVerb } from "../verb.ts";
-import { listContainers, writtenImage } from "./containers.ts";
+import { type Container, forContainers, listContainers, writtenImage } from "./containers.ts";
 import { openProject } from "./project.ts";
 import { show } from "../show.ts";
 import { digestIn, withoutDigest } from "@/src/model/images/image_digest.ts";
@@ -14,6 +14,16 @@ interface EngineImage {
   readonly Size: number;
   readonly Os: string;
   readonly Architecture: string;
+  readonly Created: string;
+}
+
+interface ImageRow {
+  readonly ID: string;
+  readonly ContainerName: string;
+  readonly Repository: string;
+  readonly Tag: string;
+  readonly Platform: string;
+  readonly Size: number;
   readonly Created: string;
 }
 
@@ -31,25 +41,7 @@ export const verb = defineVerb({
   async run(context, keys, { format, quiet }) {
     const { client, env, print } = context;
     const project = await openProject(context, keys);
-    const rows = [];
-    for (const container of await listContainers(client, project)) {
-      const { id, name, task, service } = container;
-      const { Image = "" } = (task?.Spec ?? service.Spec.TaskTemplate)?.ContainerSpec ?? {};
-      const ran = id === ""
-        ? undefined
-        : await client.get<{ Image: string }>(`/containers/${id}/json`).catch(unknown);
-      const image = await client.get<EngineImage>(`/images/${ran?.Image ?? Image}/json`).catch(
-        unknown,
-      );
-      const tagged = withoutDigest(taggedImage(writtenImage(container)));
-      const [, Repository = tagged, Tag = ""] = /^(.*):([^:/]+)$/.exec(tagged) ?? [];
-      rows.push({
-        ID: ran?.Image ?? image?.Id ?? digestIn(Image) ?? "",
-        ...{ ContainerName: name, Repository, Tag },
-        Platform: image ? `${image.Os}/${image.Architecture}` : "",
-        ...{ Size: image?.Size ?? 0, Created: image?.Created ?? "" },
-      });
-    }
+    const rows = await describeImages(client, await listContainers(client, project));
     const hex = (id: string) => id.replace(/^sha256:/, "");
     if (quiet) return new Set(rows.flatMap(({ ID }) => hex(ID) || [])).forEach((id) => print(id));
     if (format === "json") return printJson(context, rows);
@@ -64,3 +56,32 @@ export const verb = defineVerb({
     });
   },
 });
+
+function describeImages(client: ApiClient, containers: readonly Container[]): Promise<ImageRow[]> {
+  const inspected = new Map<string, Promise<EngineImage | undefined>>();
+  const inspectOnce = (name: string): Promise<EngineImage | undefined> => {
+    const image = inspected.get(name) ??
+      client.get<EngineImage>(`/images/${name}/json`).catch(unknown);
+    inspected.set(name, image);
+    return image;
+  };
+  return forContainers(containers, async (container) => {
+    const { id, name, task, service } = container;
+    const { Image = "" } = (task?.Spec ?? service.Spec.TaskTemplate)?.ContainerSpec ?? {};
+    const ran = id === ""
+      ? undefined
+      : await client.get<{ Image: string }>(`/containers/${id}/json`).catch(unknown);
+    const image = await inspectOnce(ran?.Image ?? Image);
+    const tagged = withoutDigest(taggedImage(writtenImage(container)));
+    const [, Repository = tagged, Tag = ""] = /^(.*):([^:/]+)$/.exec(tagged) ?? [];
+    return {
+      ID: ran?.Image ?? image?.Id ?? digestIn(Image) ?? "",
+      ContainerName: name,
+      Repository,
+      Tag,
+      Platform: image ? `${image.Os}/${image.Architecture}` : "",
+      Size: image?.Size ?? 0,
+      Created: image?.Created ?? "",
+    };
+  });
+}

@@ -1,4 +1,5 @@
 import { messageOf } from "@/src/base/errors.ts";
+import { Semaphore } from "@/src/base/semaphore.ts";
 import { ApiError } from "@/src/client/client.ts";
 import { runsBuiltImage } from "@/src/core/stack/naming.ts";
 import { stackPath } from "@/src/features/stacks/deploy/deployments.client.ts";
@@ -10,6 +11,17 @@ import { choice } from "../spec/values.ts";
 import { managersStack } from "../stack/stack_details.ts";
 import { defineVerb } from "../verb.ts";
 import { isQuiet, readProject, withDependencies } from "./project.ts";
+
+/** Most of a small pull is the wait for its registry. The engine has its own limit on downloads. */
+const MAX_PULLS = 8;
+
+interface Pull {
+  /** The first service with the image. */
+  readonly key: string;
+  readonly isBuilt: boolean;
+  readonly image: string;
+  readonly answer: Promise<PullAnswer | undefined>;
+}
 
 export const verb = defineVerb({
   define: (command) =>
@@ -28,8 +40,8 @@ export const verb = defineVerb({
     const wanted = flags.includeDeps ? withDependencies(file, keys) : keys;
     const say = isQuiet(context, flags) ? () => {} : warn;
     const done = new Set<string>();
-    const unpulled: string[] = [];
-    let hasFailed = false;
+    const running = new Semaphore(MAX_PULLS);
+    const pulls: Pull[] = [];
     for (const [key, entry] of Object.entries(file.services)) {
       const { image: Image, platform: Platform = "", pull_policy: own, build } = entry;
       if (keys.length > 0 && !wanted.includes(key) || done.has(`${Image} ${Platform}`)) continue;
@@ -54,12 +66,19 @@ export const verb = defineVerb({
         IfMissing,
         Login: await registryAuth(env, Image),
       };
+      const answer = running.run(() =>
+        client.post<PullAnswer | undefined>(`${stackPath(name)}/pull`, { body })
+      );
+      // The results are printed in the file's order, so a failure may have to wait.
+      answer.catch(() => {});
+      pulls.push({ key, isBuilt, image: Image, answer });
+    }
+    const unpulled: string[] = [];
+    let hasFailed = false;
+    for (const { key, isBuilt, image, answer } of pulls) {
       try {
-        const answer = await client.post<PullAnswer | undefined>(`${stackPath(name)}/pull`, {
-          body,
-        });
-        const result = answer?.WasPresent ? "Skipped Image is already present locally" : "Pulled";
-        say(`Image ${Image} ${result}`);
+        const wasPresent = (await answer)?.WasPresent;
+        say(`Image ${image} ${wasPresent ? "Skipped Image is already present locally" : "Pulled"}`);
       } catch (error) {
         if (!(error instanceof ApiError)) throw error;
         // The next `up` builds such an image, so a script goes on.

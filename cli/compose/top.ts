@@ -1,5 +1,5 @@
 import { defineVerb } from "../verb.ts";
-import { isRunning, listContainers } from "./containers.ts";
+import { forContainers, isRunning, listContainers } from "./containers.ts";
 import { openProject } from "./project.ts";
 import { show } from "../show.ts";
 
@@ -17,9 +17,14 @@ export const verb = defineVerb({
       client,
       await openProject(context, keys, { namesOnly: true }),
     );
+    const answers = await forContainers(
+      containers.filter(isRunning),
+      async ({ id, key, index }) => {
+        return { ...await client.get<Processes>(`/containers/${id}/top`), key, index };
+      },
+    );
     const rows: string[][] = [];
-    for (const { id, key, index } of containers.filter(isRunning)) {
-      const { Titles, Processes } = await client.get<Processes>(`/containers/${id}/top`);
+    for (const { Titles, Processes, key, index } of answers) {
       if (rows.length === 0) rows.push(["SERVICE", "#", ...Titles]);
       for (const cells of Processes ?? []) rows.push([key, String(index), ...cells]);
     }

@@ -1,6 +1,6 @@
 import { segment } from "@/src/client/query.ts";
 import { defineVerb } from "../verb.ts";
-import { isRunning, listContainers } from "./containers.ts";
+import { forContainers, isRunning, listContainers } from "./containers.ts";
 import { inspect } from "./inspected.ts";
 import { openProject } from "./project.ts";
 
@@ -10,10 +10,11 @@ export const verb = defineVerb({
   async run(context, keys) {
     const { client, warn } = context;
     const project = await openProject(context, keys);
-    for (const { id, name } of (await listContainers(client, project)).filter(isRunning)) {
-      if (!(await inspect(client, id)).State?.Paused) continue;
+    const running = (await listContainers(client, project)).filter(isRunning);
+    await forContainers(running, async ({ id, name }) => {
+      if (!(await inspect(client, id)).State?.Paused) return;
       await client.post(`/containers/${segment(id)}/unpause`);
       warn(`${name} unpaused`);
-    }
+    });
   },
 });

@@ -7,7 +7,7 @@ import { folderApp } from "./folder_app.ts";
 import { filtersText, segment } from "@/src/client/query.ts";
 import { Blocks } from "../render/blocks.ts";
 import { readLogFrames } from "@/src/base/log_frames.ts";
-import { renderTasks } from "../render/tasks.ts";
+import { type Names, renderTasks } from "../render/tasks.ts";
 import { parseUint } from "../spec/values.ts";
 import { fetchNames } from "../tasks.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
@@ -47,9 +47,15 @@ export const verb = defineVerb({
       .examples("fleet diagnose shop", "fleet diagnose shop_web", "fleet diagnose"),
   async run(context, [reference], { lines = DEFAULT_LINES, format }) {
     const services = await servicesOf(context, reference);
+    const filters = filtersText([], { service: services.map(({ ID }) => ID) });
+    const [allTasks, names] = await Promise.all([
+      context.client.get<ApiTask[]>("/tasks", { query: { filters } }),
+      fetchNames(context.client),
+    ]);
     for (const [index, service] of services.entries()) {
       if (index > 0 && format !== "json") context.print(`\n${SEPARATOR}\n`);
-      await diagnose(context, service, lines, format);
+      const tasks = allTasks.filter(({ ServiceID }) => ServiceID === service.ID);
+      await diagnose(context, { service, tasks, names }, lines, format);
     }
   },
 });
@@ -73,18 +79,20 @@ async function servicesOf(
   throw new FleetError("not-found", `project ${name} does not run: start it with fleet up`);
 }
 
+interface Subject {
+  readonly service: ApiService;
+  readonly tasks: readonly ApiTask[];
+  readonly names: Names;
+}
+
 async function diagnose(
   context: VerbContext,
-  service: ApiService,
+  { service, tasks, names }: Subject,
   lines: number,
   format: string | undefined,
 ): Promise<void> {
   const { client, env, print } = context;
-  const { ID, Spec, Endpoint } = service;
-  const [tasks, names] = await Promise.all([
-    client.get<ApiTask[]>("/tasks", { query: { filters: filtersText([], { service: [ID] }) } }),
-    fetchNames(client),
-  ]);
+  const { Spec, Endpoint } = service;
   const ports = portTexts(Endpoint?.Ports, Spec);
   if (format === "json") {
     return printJson(context, {

@@ -8,6 +8,8 @@ import { orDidYouMean } from "../nearest.ts";
 import { addLogFlags, findSource, type LogSource, printLog, sourceOf } from "../service/logs.ts";
 import { errorLine } from "../several.ts";
 import { sinceText } from "../since.ts";
+import type { Names } from "../render/tasks.ts";
+import { fetchNames } from "../tasks.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { stackService } from "@/src/model/stacks/compose_labels.ts";
 import { fullName } from "./short_names.ts";
@@ -31,9 +33,11 @@ export const verb = defineVerb({
         sources.set(source.path, source);
       }
     }
+    let known: Promise<Names> | undefined;
+    const readNames = () => known ??= fetchNames(context.client);
     // A service whose log cannot be read must not hide the others.
     const show = (source: LogSource) =>
-      printLog(context, source, flags).catch((error) => {
+      printLog(context, source, flags, readNames).catch((error) => {
         context.warn(errorLine(error));
         return EXIT.failed;
       });

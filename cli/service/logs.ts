@@ -7,7 +7,7 @@ import { EXIT } from "../exit_codes.ts";
 import type { CliEnvironment, OutputStream } from "../environment.ts";
 import { segment } from "@/src/client/query.ts";
 import { type LogFrame, readLogBatches } from "@/src/base/log_frames.ts";
-import { parseLogLine } from "../render/log_line.ts";
+import { type LogContext, parseLogLine } from "../render/log_line.ts";
 import { shortId } from "../render/text.ts";
 import type { Names } from "../render/tasks.ts";
 import { fetchNames } from "../tasks.ts";
@@ -57,10 +57,12 @@ export const verb = defineVerb({
   },
 });
 
+/** @param readNames lets the logs of several services share one list of names */
 export async function printLog(
   context: VerbContext,
   source: LogSource,
   flags: LogFlags,
+  readNames: () => Promise<Names> = () => fetchNames(context.client),
 ): Promise<number> {
   const { client, env } = context;
   const isJson = flags.format === "json";
@@ -93,7 +95,7 @@ export async function printLog(
       for await (const chunk of body) env.stdout.writeBytes(chunk);
       return EXIT.ok;
     }
-    const names = flags.raw || flags.noResolve ? NO_NAMES : await fetchNames(client);
+    const names = flags.raw || flags.noResolve ? NO_NAMES : await readNames();
     if (isJson) return await printJsonLog(context, body, { ...source, names });
     return await printFrames(context, readLogBatches(body), flags, names);
   } catch (error) {
@@ -140,27 +142,24 @@ export async function findSource(
 }
 
 /**
- * Returns a function that looks up a task's display name: `service.slot`, or `service.nodeID` if
- * the task has no slot. For a task that no longer exists, the name is just the service's name.
- * Lookups are cached.
+ * The origin that is printed before a task's lines, such as `web.1.h3k9x2@h1`. A task without a slot
+ * has its node's id there, and a task that no longer exists has neither.
  */
-function placeFinder(client: ApiClient, names: Names) {
-  const places = new Map<string, string>();
-  return async (taskId: string, serviceId: string): Promise<string> => {
-    let place = places.get(taskId);
-    if (place === undefined) {
-      const service = names.service(serviceId);
-      try {
-        const task = await client.get<ApiTask>(`/tasks/${segment(taskId)}`);
-        place = `${service}.${task.Slot || task.NodeID}`;
-      } catch (error) {
-        if (!(error instanceof ApiError)) throw error;
-        place = service;
-      }
-      places.set(taskId, place);
-    }
-    return place;
-  };
+async function originText(
+  client: ApiClient,
+  { taskId, nodeId, serviceId }: LogContext,
+  names: Names,
+  flags: LogFlags,
+): Promise<string> {
+  const parts = [names.service(serviceId)];
+  try {
+    const task = await client.get<ApiTask>(`/tasks/${segment(taskId)}`);
+    parts.push(`${task.Slot || task.NodeID}`);
+  } catch (error) {
+    if (!(error instanceof ApiError)) throw error;
+  }
+  if (!flags.noTaskIds) parts.push(flags.noTrunc ? taskId : shortId(taskId));
+  return printableLine(`${parts.join(".")}@${names.node(nodeId)}`);
 }
 
 const encoder = new TextEncoder();
@@ -173,7 +172,8 @@ async function printFrames(
   names: Names,
 ): Promise<number> {
   const decoder = new TextDecoder();
-  const placeOf = placeFinder(client, names);
+  /** By the ids of the tasks. */
+  const origins = new Map<string, string>();
   const { write, flush } = joinedOutput();
   /** Maps an output stream to the id of the task whose last line on that stream is incomplete. */
   const unfinished = new Map<OutputStream, string>();
@@ -188,14 +188,11 @@ async function printFrames(
         continue;
       }
       const line = parseLogLine(text, flags.timestamps === true);
+      const { taskId } = line.context;
       let out = line.timestamp === "" ? "" : `${line.timestamp} `;
       if (!flags.raw) {
-        const { taskId, nodeId, serviceId } = line.context;
-        const id = flags.noTrunc ? taskId : shortId(taskId);
-        const place = await placeOf(taskId, serviceId);
-        const origin = printableLine(
-          `${place}${flags.noTaskIds ? "" : `.${id}`}@${names.node(nodeId)}`,
-        );
+        const origin = origins.get(taskId) ?? await originText(client, line.context, names, flags);
+        origins.set(taskId, origin);
         width = Math.max(width, origin.length);
         out += `${origin.padEnd(width)}    | `;
       }
@@ -206,7 +203,6 @@ async function printFrames(
       // between two parts, start that output on a new line.
       const hasEnd = line.text.endsWith("\n");
       const end = out === "" || hasEnd ? "" : "\n";
-      const { taskId } = line.context;
       if ((unfinished.get(stream) ?? taskId) !== taskId) write(stream, "\n");
       if (hasEnd) unfinished.delete(stream);
       else if (out === "") unfinished.set(stream, taskId);

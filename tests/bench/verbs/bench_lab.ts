@@ -60,7 +60,7 @@ export class BenchLab implements AsyncDisposable {
     await peer.stop("agent");
     await loadProxyImage([lab.host("h1"), lab.host("h2")]);
     const registry = await LabRegistry.start(peer);
-    await registry.push("base:1", "base");
+    for (let i = 1; i <= size.images; i++) await registry.push(`base:${i}`, `base${i}`);
     await registry.push("web:1", "web");
     await addPlugins(registry.login, engine);
     const git = await GitServer.start(peer.address, (command) => peer.exec(command));

@@ -5,6 +5,8 @@ export interface Size {
   readonly services: number;
   /** The variables that each service gets from an `env_file`. */
   readonly variables: number;
+  /** The different images of the workers. */
+  readonly images: number;
   readonly logLines: number;
   /** The files in the database's volume and in the context of a build. */
   readonly files: number;
@@ -12,8 +14,16 @@ export interface Size {
 }
 
 export const SIZES: readonly Size[] = [
-  { name: "small", services: 3, variables: 5, logLines: 100, files: 20, imageMib: 5 },
-  { name: "large", services: 40, variables: 200, logLines: 50_000, files: 3_000, imageMib: 500 },
+  { name: "small", services: 3, variables: 5, images: 1, logLines: 100, files: 20, imageMib: 5 },
+  {
+    name: "large",
+    services: 40,
+    variables: 200,
+    images: 8,
+    logLines: 50_000,
+    files: 3_000,
+    imageMib: 500,
+  },
 ];
 
 const FILES_IN_FOLDER = 100;
@@ -34,7 +44,10 @@ function shop(size: Size, registry: string): object {
     env_file: "app.env",
     command: SLEEP,
   };
-  const workers = numbersBelow(size.services - 2).map((i) => [`worker${i}`, common]);
+  const workers = numbersBelow(size.services - 2).map((i) => {
+    const image = `${registry}/base:${1 + i % size.images}`;
+    return [`worker${i}`, { ...common, image }];
+  });
   const web = {
     ...common,
     image: `${registry}/web:1`,

@@ -10,7 +10,7 @@ export const CLUSTER: Scene = {
       fleet: "registry login -u $REGISTRY_USER --password-stdin $REGISTRY <$ROOT/password",
       peer: "docker login -u $REGISTRY_USER --password-stdin $REGISTRY <$ROOT/password",
     },
-    ...onBothSides("docker pull $IMAGE; docker pull $REGISTRY/web:1"),
+    ...onBothSides("docker compose pull"),
   ],
 };
 
