@@ -95,6 +95,7 @@ export const LOCAL_IMAGE: Scene = {
        docker commit filled local:1; docker rm filled`,
     ),
     likeCompose("up -d", { folder: "local", note: "a local image" }),
+    { run: "eventually 'fleet image ls | grep library/local'" },
     { fleet: "eject --yes", folder: "local" },
     { run: "cd ../local; docker compose down" },
     { run: "cd ../local; docker compose down", on: "peer" },
