@@ -60,8 +60,10 @@ export function createNode(parts: NodeParts, onFatal: (error: unknown) => void):
     }),
     answers,
     archive: {
-      seal: async (...args) =>
-        (await import("../adapters/crypto/backup_file.ts")).sealBackup(...args),
+      async seal(content, passphrase, { keepsKey } = {}) {
+        const { repositoryKeyring, sealBackup } = await import("../adapters/crypto/backup_file.ts");
+        return await sealBackup(content, passphrase, keepsKey ? repositoryKeyring : undefined);
+      },
       open: async (...args) =>
         (await import("../adapters/crypto/backup_file.ts")).openBackup(...args),
     },

@@ -1,6 +1,6 @@
 /** An empty restic repository that opens at once. With restic's own keys, each run takes half a second. */
 import { randomBytes } from "node:crypto";
-import { nodesPassword } from "@/src/features/backups/repository/adapters/repository_keys.ts";
+import { nodesPassword } from "@/src/features/backups/repository/adapters/nodes_key.ts";
 import { createRepository } from "@/src/features/backups/save/adapters/scratch_repository.ts";
 
 const random = (bytes: number) => randomBytes(bytes).toString("base64");

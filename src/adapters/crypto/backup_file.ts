@@ -60,6 +60,9 @@ export class Keyring {
   }
 }
 
+/** For the backup repository's password, with which every backup seals a record and a state. */
+export const repositoryKeyring: Keyring = new Keyring();
+
 /** Compresses and encrypts `content`. */
 export async function sealBackup(
   content: Uint8Array,

@@ -22,6 +22,7 @@ import { MemberLife } from "./member_life.ts";
 import * as membership from "./membership_changes.ts";
 import type { FleetNodeOptions } from "./node_options.ts";
 import * as backups from "./backup.ts";
+import type { Sealing } from "./ports.ts";
 import { heardManagersState, managersState, memberState, outsideState } from "./local_state.ts";
 import { LOCKED, NOT_A_MANAGER, workerRefusal } from "./sentences.ts";
 import { unlockKeys } from "./autolock.ts";
@@ -118,12 +119,12 @@ export class FleetNode implements Backend {
     return membership.restore(this.#options, this.#life, file, request);
   }
 
-  async backup(passphrase: string): Promise<Uint8Array> {
+  async backup(passphrase: string, sealing: Sealing = {}): Promise<Uint8Array> {
     const { archive, clock } = this.#options;
     const manager = this.#manager();
     const facts = { version: this.build.version, nowMs: clock.now() };
     const content = await backups.backupContent(manager, this.#life.running!.identity, facts);
-    return await archive.seal(content, passphrase);
+    return await archive.seal(content, passphrase, sealing);
   }
 
   async backupFacts(file: Uint8Array, passphrase: string): Promise<BackupFacts> {

@@ -128,9 +128,14 @@ export interface NodeNetwork {
   dialAnonymously(address: string, caPem: string | "unverified"): Promise<RpcCaller>;
 }
 
+export interface Sealing {
+  /** Keeps the derived key for the next file. Only for a passphrase that stays in memory anyway. */
+  readonly keepsKey?: boolean;
+}
+
 /** Backup files: compressed, and encrypted with a passphrase. */
 export interface Archive {
-  seal(content: Uint8Array, passphrase: string): Promise<Uint8Array>;
+  seal(content: Uint8Array, passphrase: string, sealing?: Sealing): Promise<Uint8Array>;
   /** @throws FleetError invalid (not a backup), unauthorized (wrong passphrase, or damaged) */
   open(file: Uint8Array, passphrase: string): Promise<Uint8Array>;
 }

@@ -76,7 +76,8 @@ export class ClusterSnapshots {
     signal: AbortSignal,
   ): Promise<string[]> {
     const tags = [STATE, ...originTags(this.#access, node), ...images.map((id) => NEEDS + id)];
-    const args = ["backup", "--stdin", "--stdin-filename", FILE, "--host", STATE, ...tagArgs(tags)];
+    const source = ["--force", "--stdin", "--stdin-filename", FILE];
+    const args = ["backup", ...source, "--host", STATE, ...tagArgs(tags)];
     await this.#restic.command(args, { signal, input });
     const saved = images.length === 0 ? [] : await this.#listOwn(signal);
     // An image's snapshot has the image's id as its host name.

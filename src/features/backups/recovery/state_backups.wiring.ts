@@ -36,7 +36,7 @@ export class OwnState implements StateSource {
 
   async offer<T>(password: string, use: (ticket: string, bytes: number) => Promise<T>): Promise<T> {
     const ticket = crypto.randomUUID();
-    const sealed = await this.#node.backup(password);
+    const sealed = await this.#node.backup(password, { keepsKey: true });
     this.#offers.set(ticket, sealed);
     return await use(ticket, sealed.length).finally(() => this.#offers.delete(ticket));
   }

@@ -6,10 +6,10 @@ import { takeLines } from "@/src/adapters/host/child_output.ts";
 import { isRewrittenFile, isRewrittenFolder, LOG_PATTERNS } from "./database_logs.adapters.ts";
 import { LOST_AND_FOUND } from "../disks/adapters/folders.ts";
 import { birthOf } from "../inventory/adapters/describe_data.ts";
-import { isWorkName, WORK_PATTERNS } from "../disks/adapters/work_folder_names.ts";
+import { isWorkName } from "../disks/adapters/work_folder_names.ts";
 import { MeasuredCommand } from "@/src/adapters/host/progress.ts";
 import type { Content } from "./content.model.ts";
-import { literal } from "../disks/adapters/walk.ts";
+import { IS_WORK, literal } from "../disks/adapters/walk.ts";
 
 /** A folder with more entries at its top is not examined for their births. */
 const MAX_TOP_ENTRIES = 200;
@@ -19,7 +19,7 @@ const MAX_TOP_ENTRIES = 200;
  */
 const MAX_WRAPPERS = 4;
 /** find's arguments that skip fleet's own temporary folders. */
-const SKIP_WORK_FOLDERS = WORK_PATTERNS.flatMap((pattern) => ["-name", pattern, "-prune", "-o"]);
+const SKIP_WORK_FOLDERS = [...IS_WORK, "-prune", "-o"];
 
 /** find's arguments that print a file's size, and after it a mark if the file is a log. */
 const PRINT_SIZE = [
@@ -47,6 +47,7 @@ export async function sizesOf(
   const pruned = skipped.flatMap((skip) => ["-path", literal(skip), "-prune", "-o"]);
   const find = new MeasuredCommand("find", {
     args: [path, ...SKIP_WORK_FOLDERS, ...pruned, "-type", "f", "(", ...PRINT_SIZE, ")"],
+    env: { LC_ALL: "C" },
     stdout: "piped",
     stderr: "null",
     signal,

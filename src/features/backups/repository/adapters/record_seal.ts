@@ -4,26 +4,21 @@
  * forge it.
  */
 import { Buffer } from "node:buffer";
-import { Keyring, openBackup, sealBackup } from "@/src/adapters/crypto/backup_file.ts";
+import { openBackup, repositoryKeyring, sealBackup } from "@/src/adapters/crypto/backup_file.ts";
 import type { RecordSeal } from "../../records/model/stack_backup.ts";
 
 /** A line break follows each 1,000 characters, because nodes read a record by short lines. */
 const LINE = /.{1000}/g;
-/**
- * Caches the keys that are derived from passwords. Deriving one takes 128 MiB of memory, and each
- * backup and each step of a restore would do that again.
- */
-const keyring = new Keyring();
 
 /** A record has the format of a cluster's backup, in Base64. */
 export const recordSeal: RecordSeal = {
   async seal(text, password) {
-    const sealed = await sealBackup(new TextEncoder().encode(text), password, keyring);
+    const sealed = await sealBackup(new TextEncoder().encode(text), password, repositoryKeyring);
     return Buffer.from(sealed).toString("base64").replace(LINE, "$&\n");
   },
   async open(sealed, password) {
     return new TextDecoder().decode(
-      await openBackup(Buffer.from(sealed, "base64"), password, keyring),
+      await openBackup(Buffer.from(sealed, "base64"), password, repositoryKeyring),
     );
   },
 };

@@ -2,29 +2,13 @@
  * Adds and removes the keys of a restic repository. Besides the person's password there is one for
  * nodes that is derived from it, so that workers never get the person's.
  */
-import { scrypt } from "node:crypto";
 import { kindOf } from "@/src/base/errors.ts";
 import type { NodesKey, RepositoryAccess } from "../model/backup_repository.ts";
 import { shortResticId } from "../model/restic_ids.ts";
+import { NODES_USER, nodesPassword, writeNodesKey } from "./nodes_key.ts";
 import { Restic } from "./restic.ts";
-
-/**
- * The cost of scrypt. With it, guessing the person's password from the nodes' password is as slow
- * as guessing it from one of restic's key files.
- */
-const KEY_COST = { N: 2 ** 16, r: 8, p: 2, maxmem: 2 ** 27 };
-
-/** The password of the nodes' key, from the person's password. */
-export const nodesPassword = (password: string, repositoryId: string): Promise<string> =>
-  new Promise((resolve, reject) =>
-    scrypt(
-      password,
-      `fleet nodes ${repositoryId}`,
-      32,
-      KEY_COST,
-      (error, key) => error ? reject(error) : resolve(key.toString("base64url")),
-    )
-  );
+import type { Key } from "./restic_format.ts";
+import { silentMounts } from "@/src/features/volumes/disks/adapters/silent_mounts.ts";
 
 const keysOf = (restic: Restic, signal: AbortSignal): Promise<{ id: string; current: boolean }[]> =>
   restic.json(["key", "list", "--no-lock"], { signal });
@@ -52,7 +36,23 @@ export class RepositoryKeys {
     const args = ["cat", "config", "--no-lock"];
     const { id: repository } = await this.#restic.json<{ id: string }>(args, { signal });
     const password = await nodesPassword(from, repository);
-    return { id: await this.#ensureKey(password, "fleet-nodes", signal), password, repository };
+    const found = await this.#findKey(password, signal);
+    return { id: found ?? await this.#addNodesKey(password, from, signal), password, repository };
+  }
+
+  /** Only a folder can get the key that opens fast, because restic chooses its keys' cost itself. */
+  async #addNodesKey(password: string, from: string, signal: AbortSignal): Promise<string> {
+    const { url } = this.#access;
+    if (url.startsWith("/")) {
+      const args = ["cat", "masterkey", "--no-lock"];
+      const masterKey = await this.#restic.json<Key>(args, { signal });
+      const key = { masterKey, password, personsKeyId: await this.#idOf(from, signal) };
+      // After a failure, restic tries too, and names the fault of the storage.
+      const id = await silentMounts.during([url], signal, () => writeNodesKey(url, key))
+        .catch(() => undefined);
+      if (id !== undefined) return await this.#idOf(password, signal, id);
+    }
+    return await this.#addKey(password, NODES_USER, signal);
   }
 
   /**
@@ -64,7 +64,8 @@ export class RepositoryKeys {
     signal: AbortSignal,
   ): Promise<{ key: NodesKey; ownKey: string; oldKeys: string[] }> {
     const oldKey = await this.#findKey(old, signal);
-    const ownKey = await this.#ensureKey(password, "fleet", signal);
+    const ownKey = await this.#findKey(password, signal) ??
+      await this.#addKey(password, "fleet", signal);
     const key = await this.ensureNodesKey(signal, password);
     return { key, ownKey, oldKeys: oldKey ? [oldKey] : [] };
   }
@@ -78,10 +79,8 @@ export class RepositoryKeys {
     }
   }
 
-  /** Adds a key for the password, unless there is one. Returns its id. */
-  async #ensureKey(password: string, user: string, signal: AbortSignal): Promise<string> {
-    const found = await this.#findKey(password, signal);
-    if (found !== undefined) return found;
+  /** Adds a key for the password, and returns its id. */
+  async #addKey(password: string, user: string, signal: AbortSignal): Promise<string> {
     const input = new TextEncoder().encode(`${password}\n`);
     await this.#restic.command(["key", "add", "--user", user], { signal, input });
     return await this.#idOf(password, signal);
@@ -95,10 +94,13 @@ export class RepositoryKeys {
     });
   }
 
-  /** The id of the key that the password opens. @throws FleetError unauthorized if there is none */
-  async #idOf(password: string, signal: AbortSignal): Promise<string> {
+  /**
+   * The id of the key that the password opens. restic tries `key` first.
+   * @throws FleetError unauthorized if there is none
+   */
+  async #idOf(password: string, signal: AbortSignal, key: string = ""): Promise<string> {
     const { url, env } = this.#access;
-    const keys = await keysOf(new Restic({ url, env, password }, this.#cache), signal);
+    const keys = await keysOf(new Restic({ url, env, password, key }, this.#cache), signal);
     return shortResticId(keys.find(({ current }) => current)?.id ?? "");
   }
 }

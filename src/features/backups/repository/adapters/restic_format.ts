@@ -1,9 +1,9 @@
 /**
- * Reads and writes those parts of restic's repository format that fleet needs to patch a snapshot
- * and to check an index; see "Design" in restic's references.
+ * Reads and writes those parts of restic's repository format that fleet needs to patch a snapshot,
+ * to check an index and to add a key; see "Design" in restic's references.
  */
 import { Buffer } from "node:buffer";
-import { createCipheriv, hash, randomBytes } from "node:crypto";
+import { createCipheriv, hash, randomBytes, scrypt } from "node:crypto";
 import { zstdDecompressSync } from "node:zlib";
 import { type BytePath, bytePath } from "@/src/features/volumes/disks/adapters/byte_paths.ts";
 import { giveTurn } from "@/src/base/abortable.ts";
@@ -44,6 +44,52 @@ export async function seal(key: Key, plain: Buffer): Promise<Buffer> {
  */
 export const unseal = (key: Key, sealed: Buffer): Buffer =>
   crypt(key, sealed.subarray(0, BLOCK), sealed.subarray(BLOCK, -BLOCK));
+
+/** The parameters of scrypt. It makes `p` passes, each over memory in proportion to `N` · `r`. */
+export interface Cost {
+  readonly N: number;
+  readonly r: number;
+  readonly p: number;
+}
+
+/** Takes no time, and so hinders no guessing. */
+export const LEAST_COST: Cost = { N: 2, r: 1, p: 1 };
+const MAX_SCRYPT_BYTES = 256 * 1024 * 1024;
+
+export const derive = (
+  password: string,
+  salt: string | Buffer,
+  bytes: number,
+  cost: Cost,
+): Promise<Buffer> =>
+  new Promise((resolve, reject) =>
+    scrypt(
+      password,
+      salt,
+      bytes,
+      { ...cost, maxmem: MAX_SCRYPT_BYTES },
+      (error, key) => error ? reject(error) : resolve(key),
+    )
+  );
+
+/**
+ * The master key, encrypted with a key that is derived from the password.
+ * @param remarks what `restic key list` shows
+ */
+export async function keyFile(
+  masterKey: Key,
+  password: string,
+  cost: Cost,
+  remarks: object = {},
+): Promise<Buffer> {
+  const salt = randomBytes(64);
+  const derived = await derive(password, salt, 64, cost);
+  const piece = (start: number, end: number) => derived.toString("base64", start, end);
+  const passwordKey = { encrypt: piece(0, 32), mac: { k: piece(32, 48), r: piece(48, 64) } };
+  const sealed = await seal(passwordKey, Buffer.from(JSON.stringify(masterKey)));
+  const fields = { salt: salt.toString("base64"), data: sealed.toString("base64") };
+  return Buffer.from(JSON.stringify({ ...remarks, kdf: "scrypt", ...cost, ...fields }));
+}
 
 /** Where a blob is in its pack, as restic's index lists it. */
 export interface Blob {

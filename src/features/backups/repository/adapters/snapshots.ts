@@ -54,7 +54,6 @@ export class Snapshots {
     { keep, ownHistory = false, ...pruning }: Tidying,
     signal: AbortSignal,
   ): Promise<string[]> {
-    await this.#restic.clearLocks(signal);
     // These tags mark backups of one name and of several, live snapshots, and the notes that
     // another snapshot has failed. The states show how the repository's clusters are related.
     const found = await listForRemoval(this.#restic, [WHOLE, SET, PASS, VOID, STATE], signal);
@@ -71,7 +70,6 @@ export class Snapshots {
     { keep, spared, ...pruning }: Tidying,
     signal: AbortSignal,
   ): Promise<string[]> {
-    await this.#restic.clearLocks(signal);
     const found = await listForRemoval(this.#restic, [STACK + stack, STATE], signal);
     const old = oldStackSnapshots(found, keep, this.#access, spared);
     return await this.#forget(old, pruning, signal);

@@ -49,6 +49,12 @@ interface PatchOptions {
   readonly watch: Watch;
 }
 
+/** As `restic cat config` prints it. */
+interface Config {
+  readonly id: string;
+  readonly version: number;
+}
+
 /** A snapshot as `restic cat snapshot` prints it. */
 interface ResticSnapshot {
   readonly id: string;
@@ -71,8 +77,16 @@ export class Patch implements AsyncDisposable {
   readonly #live: ResticSnapshot;
   /** Runs restic on the scratch repository. */
   readonly #local: Restic;
+  /** The folder in restic's cache that has the real repository's packs of trees. */
+  readonly #cachedPacks: string;
 
-  private constructor(options: PatchOptions, scratch: ScratchRepository, live: ResticSnapshot) {
+  private constructor(
+    options: PatchOptions,
+    scratch: ScratchRepository,
+    live: ResticSnapshot,
+    cachedPacks: string,
+  ) {
+    this.#cachedPacks = cachedPacks;
     this.#options = options;
     this.#scratch = scratch;
     this.#live = live;
@@ -85,7 +99,7 @@ export class Patch implements AsyncDisposable {
     const { access, cache, folder, parent } = options;
     const restic = new Restic(access, cache);
     const ask = <T>(...args: string[]) => restic.json<T>([...args, "--no-lock"], { signal });
-    const config = await ask<{ id: string; version: number }>("cat", "config");
+    const config = await ask<Config>("cat", "config");
     // The id becomes a part of a path below, so it must be plain hexadecimal.
     const isKnownFormat = config.version <= NEWEST_FORMAT && /^[0-9a-f]+$/.test(config.id);
     if (!isKnownFormat || isOlder(await restic.version(signal), OLDEST_RESTIC)) {
@@ -93,19 +107,19 @@ export class Patch implements AsyncDisposable {
     }
     const key = await ask<Key>("cat", "masterkey");
     const live = await ask<ResticSnapshot>("cat", "snapshot", parent);
-    // This brings all trees into the cache, and fails if the repository lacks a blob.
-    await ask("stats", "--mode", "raw-data", parent);
     const scratch = new ScratchRepository(
       await Deno.makeTempDir({ dir: folder, prefix: "patch-" }),
       key,
     );
-    const patch = new Patch(options, scratch, live);
+    const patch = new Patch(options, scratch, live, `${cache}/${config.id}`);
     try {
       await scratch.create(config);
       // The scratch repository gets the live snapshot's trees from restic's cache. It also lists
       // the large files' old blobs as present, without having them.
-      await scratch.borrowPacks(`${cache}/${config.id}`);
-      await scratch.assumeBlobs(await patch.#blobsOfChangedFiles(signal));
+      await scratch.borrowPacks(patch.#cachedPacks);
+      const changes = await patch.#changes(signal);
+      const findBlobs = () => blobsOfLargeFiles(patch.#liveTrees(), changes);
+      await scratch.assumeBlobs(await patch.#withAllTrees(findBlobs, signal));
       return patch;
     } catch (error) {
       await patch[Symbol.asyncDispose]();
@@ -113,9 +127,20 @@ export class Patch implements AsyncDisposable {
     }
   }
 
-  async #blobsOfChangedFiles(signal: AbortSignal): Promise<string[]> {
-    const changes = await this.#changes(signal);
-    return await blobsOfLargeFiles(this.#liveTrees(), changes);
+  /**
+   * The live pass has usually left all its trees in the cache. If `work` fails, this fetches the
+   * missing ones, and tries once more if there were any.
+   */
+  async #withAllTrees<T>(work: () => Promise<T>, signal: AbortSignal): Promise<T> {
+    try {
+      return await work();
+    } catch (error) {
+      const { access, cache, parent } = this.#options;
+      const args = ["stats", "--no-lock", "--mode", "raw-data", parent];
+      await new Restic(access, cache).command(args, { signal }).catch(() => {});
+      if (await this.#scratch.borrowPacks(this.#cachedPacks) === 0) throw error;
+      return await work();
+    }
   }
 
   #liveTrees(): LiveTrees {
@@ -182,18 +207,22 @@ export class Patch implements AsyncDisposable {
     const captured = await this.#local.json<ResticSnapshot>(args, { signal });
     // This makes the trees of the captured snapshot readable for the merge.
     await scratch.readNewPacks();
-    // `restic copy` gives the snapshot a new id, and records this id as its `original`.
-    const scratchSnapshotId = await scratch.addSnapshot({
+    const snapshot = {
       ...this.#live,
       // The watch is still open, so the data is in the mounting of the live snapshot.
       tags: [...tags, ...this.#live.tags?.filter((tag) => tag.startsWith(MOUNTING)) ?? []],
       time: captured.time,
-      tree: await mergeTrees(this.#liveTrees(), changes, captured.tree, signal),
       summary: captured.summary && { ...captured.summary, total_bytes_processed: bytes },
-    });
+    };
     const env = { ...access.env, RESTIC_FROM_PASSWORD: scratch.password };
     const restic = new Restic({ ...access, env }, cache);
-    await restic.command(["copy", "--from-repo", scratch.folder, scratchSnapshotId], { signal });
+    // `restic copy` gives the snapshot a new id, and records this id as its `original`.
+    const scratchSnapshotId = await this.#withAllTrees(async () => {
+      const tree = await mergeTrees(this.#liveTrees(), changes, captured.tree, signal);
+      const id = await scratch.addSnapshot({ ...snapshot, tree });
+      await restic.command(["copy", "--from-repo", scratch.folder, id], { signal });
+      return id;
+    }, signal);
     const snapshots = await listSnapshots(restic, { signal });
     const copied = snapshots.find((snapshot) => snapshot.original === scratchSnapshotId);
     if (!copied) throw unusable("restic has copied no snapshot");

@@ -59,6 +59,22 @@ test("a backup of many files has the very trees that restic finds by reading all
     assert.deepEqual(namesIn(`${folder}/backups`), ["cache"]);
   }));
 
+test("a patch fetches the trees that restic's cache has lost since the live pass", () =>
+  withBackups(async (world) => {
+    const { backups, backup, data, folder } = world;
+    const sh = (script: string) => must(["sh", "-ec", script], { cwd: data });
+    await sh(FILL_LIBRARY);
+    await backups.readAhead(backup, signal);
+    const olderPacks = await sh(`find ${folder}/backups/cache/*/data -type f -printf '%p '`);
+    await sh("echo new >new");
+    const parent = await backups.readAhead(backup, signal);
+    await sh(`rm ${olderPacks}`);
+    const { snapshot } = await backups.save(backup, "freeze", parent, signal);
+    const restic = resticOf(world);
+    assert.ok(JSON.parse(await restic(`cat snapshot ${snapshot}`)).original, "it is a patch");
+    await restic("check");
+  }));
+
 test("nested parts, a mount inside and a single file are patched, without work folders", () =>
   withBackups((world) =>
     withFolder(async (root, sh) => {

@@ -4,7 +4,7 @@
  * hold the trees. Its password is only in memory.
  */
 import { Buffer } from "node:buffer";
-import { randomBytes, scryptSync } from "node:crypto";
+import { randomBytes } from "node:crypto";
 import { dirname } from "node:path";
 import { FleetError } from "@/src/base/errors.ts";
 import { exists, namesIn } from "@/src/features/volumes/disks/adapters/folders.ts";
@@ -15,6 +15,8 @@ import {
   encodeTree,
   idOf,
   type Key,
+  keyFile,
+  LEAST_COST,
   packOf,
   parseTree,
   plainBlob,
@@ -25,8 +27,6 @@ import {
 
 /** Enough for a folder with about 300,000 entries. A tree is in memory several times at once. */
 const MAX_TREE_BYTES = 128 * 1024 * 1024;
-/** A random password needs no slow derivation, which would run during the freeze. */
-const SCRYPT = { N: 2, r: 1, p: 1 };
 /** The made-up length of each blob that `assumeBlobs` lists in an index without storing it. */
 const ASSUMED_BLOB_BYTES = 33;
 const ID = /^[0-9a-f]{64}$/;
@@ -40,7 +40,7 @@ export const unusable = (what: string): FleetError =>
 
 /**
  * Makes a repository in an empty folder. The passwords must be random, because the key derivation
- * is too fast to hinder guessing.
+ * is too fast to hinder guessing. A slow one would run during the freeze.
  */
 export async function createRepository(
   folder: string,
@@ -51,19 +51,9 @@ export async function createRepository(
   }
   await Deno.writeFile(`${folder}/config`, await seal(key, jsonOf(config)));
   for (const password of passwords) {
-    const file = await keyFile(key, password);
+    const file = await keyFile(key, password, LEAST_COST);
     await Deno.writeFile(`${folder}/keys/${idOf(file)}`, file);
   }
-}
-
-/** The master key, encrypted with a key that is derived from the password. */
-async function keyFile(masterKey: Key, password: string): Promise<Buffer> {
-  const salt = randomBytes(64);
-  const derived = scryptSync(password, salt, 64, SCRYPT);
-  const piece = (start: number, end: number) => derived.toString("base64", start, end);
-  const passwordKey = { encrypt: piece(0, 32), mac: { k: piece(32, 48), r: piece(48, 64) } };
-  const data = (await seal(passwordKey, jsonOf(masterKey))).toString("base64");
-  return jsonOf({ kdf: "scrypt", ...SCRYPT, salt: salt.toString("base64"), data });
 }
 
 export class ScratchRepository {
@@ -90,8 +80,12 @@ export class ScratchRepository {
     });
   }
 
-  /** Links the packs of restic's cache. restic sees them only after {@link addSnapshot}. */
-  async borrowPacks(cache: string): Promise<void> {
+  /**
+   * Links the packs of restic's cache, and returns how many are new here. restic sees them only
+   * after {@link addSnapshot}.
+   */
+  async borrowPacks(cache: string): Promise<number> {
+    const countBefore = this.#headers.size;
     for (const pack of packsIn(cache)) {
       const path = packPath(this.folder, pack);
       if (exists(path)) continue;
@@ -100,6 +94,7 @@ export class ScratchRepository {
       await this.#readHeader(pack);
       this.#unindexed.push(pack);
     }
+    return this.#headers.size - countBefore;
   }
 
   /** Reads the headers of the packs that restic has written here, so that `tree` finds theirs. */
