@@ -7,7 +7,10 @@ import { Buffer } from "node:buffer";
 /** A path with one character for each byte, because file names need not be UTF-8. */
 export type BytePath = string;
 
-export const bytePath = (path: string): BytePath => Buffer.from(path).toString("latin1");
+const NOT_ASCII = /[\u0080-\uffff]/;
+
+export const bytePath = (path: string): BytePath =>
+  NOT_ASCII.test(path) ? Buffer.from(path).toString("latin1") : path;
 export const textPath = (path: BytePath): string => Buffer.from(path, "latin1").toString();
 
 /** Ends each path with a zero byte, as programs and libc read them. */

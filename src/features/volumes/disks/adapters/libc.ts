@@ -115,7 +115,9 @@ const THREAD_CALLS = {
 /** Each further try needs another disturbance at the same instant, so the last never comes. */
 const MAX_TRIES = 5;
 /** Offsets in `struct linux_dirent64`. */
-const DIRENT = { length: 16, name: 19 } as const;
+const DIRENT = { length: 16, type: 18, name: 19 } as const;
+/** `DT_UNKNOWN` and `DT_DIR` */
+const MAY_BE_FOLDER = [0, 4];
 
 // glibc 2.27 lacks these functions, so they are called by their numbers.
 const SYS_GETDENTS64 = isArm ? 61n : 217n;
@@ -180,8 +182,11 @@ export const scratchText = (size: number): BytePath => scratch.toString("latin1"
 export const errorText = (code: number): string =>
   Deno.UnsafePointerView.getCString(strerror(code)!);
 
-/** The names in an open folder without `.` and `..`, or a negative error number. */
-export function namesAt(fd: number): BytePath[] | number {
+/**
+ * The names in an open folder without `.` and `..`, or a negative error number. `skipsFiles` leaves
+ * out the entries that the file system lists as no folders.
+ */
+export function namesAt(fd: number, { skipsFiles = false } = {}): BytePath[] | number {
   const names: BytePath[] = [];
   libc.lseek(fd, 0n, 0);
   while (true) {
@@ -190,6 +195,7 @@ export function namesAt(fd: number): BytePath[] | number {
     if (count === 0 || count === -ERRNO.ENOENT) return names;
     if (count < 0) return count;
     for (let at = 0; at < count; at += scratch.readUInt16LE(at + DIRENT.length)) {
+      if (skipsFiles && !MAY_BE_FOLDER.includes(scratch[at + DIRENT.type]!)) continue;
       const start = at + DIRENT.name;
       const name = scratch.toString("latin1", start, scratch.indexOf(0, start));
       if (name !== "." && name !== "..") names.push(name);

@@ -93,6 +93,21 @@ export class OpenEntry {
     for (const attribute of wanted) this.#copyAttribute(attribute, from);
   }
 
+  /** Whether {@link setAttributes} with `other` would change nothing. */
+  hasAttributesOf(other: OpenEntry): boolean {
+    const names = this.#attributeNames();
+    return names.length === other.#attributeNames().length &&
+      names.every((name) => {
+        const value = this.#attribute(name);
+        return value !== undefined && value === other.#attribute(name);
+      });
+  }
+
+  #attribute(name: string): BytePath | undefined {
+    const size = libc.fgetxattr(this.fd, cText(name), scratch, SCRATCH_BYTES);
+    return size < 0 ? undefined : scratchText(size);
+  }
+
   /** The value passes through libc's buffer `scratch`. */
   #copyAttribute(attribute: string, from: OpenEntry): void {
     const name = cText(attribute);

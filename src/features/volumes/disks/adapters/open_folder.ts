@@ -52,9 +52,9 @@ export class OpenFolder extends OpenEntry {
 
   // Reading.
 
-  /** The names of the folder's entries, without `.` and `..`. */
-  names(): BytePath[] {
-    const names = namesAt(this.fd);
+  /** The names of the folder's entries, without `.` and `..`. `skipsFiles` can leave some files in. */
+  names(options: { readonly skipsFiles?: boolean } = {}): BytePath[] {
+    const names = namesAt(this.fd, options);
     if (typeof names === "number") throw this.failure(errorText(-names));
     return names;
   }

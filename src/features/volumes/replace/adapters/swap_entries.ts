@@ -38,13 +38,20 @@ function locate(parent: OpenFolder | undefined, name: string): Location | undefi
 /** The path of a tree's top folder. Paths below it look like `/base/1`. */
 const TOP = "";
 
+/** Looking up more names without a break would stall the agent. */
+const MAX_NAMES_AT_ONCE = 50_000;
+
 const lastName = (path = ""): string => bytePath(basename(path));
 
 /** Returns a function that lists a folder of the tree without holes and fleet's work folders. */
-function nameLister(tree: Tree): (folder: OpenFolder | undefined, path: string) => string[] {
+function nameLister(
+  tree: Tree,
+  options: { readonly skipsFiles?: boolean } = {},
+): (folder: OpenFolder | undefined, path: string) => string[] {
   const holes = new Set(tree.holes.map(bytePath));
   return (folder, path) =>
-    folder?.names().filter((name) => !isWorkName(name) && !holes.has(`${path}/${name}`)) ?? [];
+    folder?.names(options).filter((name) => !isWorkName(name) && !holes.has(`${path}/${name}`)) ??
+      [];
 }
 
 /** Moves all files except `staying` to the tree `old`. Without `old`, it DELETES them. */
@@ -70,9 +77,14 @@ export async function moveOut(
     using folder = entry.parent.open(entry.name);
     // All that is no folder counts as a file, also a symbolic link.
     if (!folder) return await moveFileOut(entry, inOldTree, { stays: staying.has(path), copy });
-    using oldFolder = inOldTree?.parent.ensure(inOldTree.name);
     using copies = copy?.parent.open(copy.name);
-    for (const name of namesIn(folder, path)) {
+    const names = namesIn(folder, path);
+    // The copy of a folder in which nothing changes takes one rename, and not one for each file.
+    const isUnchanged = copies !== undefined && hasOnlyStaying(copies, path, names.length) &&
+      folder.hasAttributesOf(copies);
+    const isDone = isUnchanged && tryRenameToNew(copy!, inOldTree!);
+    using oldFolder = inOldTree?.parent.ensure(inOldTree.name);
+    for (const name of isDone ? [] : names) {
       const child = { parent: folder, name };
       await visit(`${path}/${name}`, child, locate(oldFolder, name), locate(copies, name));
     }
@@ -82,6 +94,13 @@ export async function moveOut(
     // An old tree with only the changed files needs no folders in which nothing has changed.
     const keepsOnlyChanges = staying.size > 0 && !old?.copies;
     if (keepsOnlyChanges) inOldTree?.parent.removeIfEmpty(inOldTree.name);
+  }
+
+  /** Whether the folder has `count` entries, and all are copies of files that stay. */
+  function hasOnlyStaying(copies: OpenFolder, path: string, count: number): boolean {
+    const names = copies.names();
+    return names.length === count && count <= MAX_NAMES_AT_ONCE &&
+      names.every((name) => staying.has(`${path}/${name}`));
   }
 
   if (!exists(tree.path)) return;
@@ -95,6 +114,10 @@ export async function moveOut(
     locate(copiesParent, lastName(old?.copies)),
   );
 }
+
+/** Returns false if an earlier attempt has made `to` already, or no rename reaches it. */
+const tryRenameToNew = (from: Location, to: Location): boolean =>
+  to.parent.factsOf(to.name) === undefined && from.parent.tryRename(from.name, to.parent, to.name);
 
 /**
  * Moves one file to the old tree, or DELETES it if there is no old tree. If the file stays in
@@ -123,6 +146,7 @@ export async function moveIn(
   folders: Folders,
 ): Promise<void> {
   const namesIn = nameLister(tree);
+  const foldersIn = nameLister(tree, { skipsFiles: true });
   const pace = pacer();
 
   /** `path` is the entry's path below the tree. `from` is that path in the staged tree. */
@@ -132,8 +156,8 @@ export async function moveIn(
     if (folder) {
       using stagedFolder = from?.parent.open(from.name);
       const newNames = new Set(namesIn(stagedFolder, path));
-      // The present names are visited too, so that folders which the new data lacks are removed.
-      for (const name of newNames.union(new Set(namesIn(folder, path)))) {
+      // The present folders are visited too, so that those which the new data lacks are removed.
+      for (const name of newNames.union(new Set(foldersIn(folder, path)))) {
         const newEntry = newNames.has(name) ? locate(stagedFolder, name) : undefined;
         await visit(`${path}/${name}`, { parent: folder, name }, newEntry);
       }
