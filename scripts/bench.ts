@@ -29,6 +29,7 @@ const BENCHES: Readonly<Record<string, () => Promise<{ run(): Promise<void> }>>>
   },
   volumes: () => import("@/tests/bench/volumes.ts"),
   pause: () => import("@/tests/bench/pause.ts"),
+  backups: () => import("@/tests/bench/backups.ts"),
   years: () => import("@/tests/bench/years.ts"),
   raft: () => import("@/tests/bench/raft.ts"),
   restart: () => import("@/tests/bench/restart.ts"),
@@ -68,6 +69,7 @@ await setup("tests", "benchmarks");
 // Each benchmark gets the engine that docs/performance.md names for its figures.
 const ON_NEWEST_ENGINE = [
   "clone",
+  "backups",
   "daily",
   "deploy",
   "failover",
