@@ -8,8 +8,7 @@ import { Mirrors } from "../../checkpoints/adapters/mirror.ts";
 import { landingOf } from "../../copies/adapters/kept_copies.ts";
 import { fingerprintOf } from "../../freeze/adapters/fingerprint.ts";
 import type { Area } from "../../replace/adapters/areas.ts";
-import { sameFiles, stampsOfSame } from "../../replace/adapters/compare_with_fetched.ts";
-import { HashSet } from "../../replace/adapters/hash_set.ts";
+import { FetchedComparison } from "../../replace/adapters/compare_with_fetched.ts";
 import { startInnerHelper } from "@/tests/support/inner_helper.ts";
 
 const { test } = needing("mount rights", "mkfs.ext4", "python3", "bindfs", "rsync");
@@ -88,12 +87,12 @@ for (const [title, write] of Object.entries(HIDDEN_WRITES)) {
       const areas: Area[] = [
         { name: data, inner: "", path: data, from, zone: "", holes: [], isReadOnly: false },
       ];
-      let stamps = new HashSet();
+      const comparison = new FetchedComparison();
       await hideWrite(async () => {
         await sh("touch -r disk/data/file fetched/file");
-        stamps = await stampsOfSame(startInnerHelper, areas, signal);
+        await comparison.readAhead(startInnerHelper, areas, signal);
       });
-      const [same] = await sameFiles(startInnerHelper, areas, stamps, signal);
+      const [same] = await comparison.unchanged(startInnerHelper, areas, signal);
       assert.equal(same!.has("/file"), false);
     }),
   );

@@ -3,45 +3,106 @@
  * app's pause short, the files are read while the app runs. After the stop, only files with another
  * stamp are read again.
  */
-import type { Area } from "./areas.ts";
-import { listTree } from "./entries.ts";
-import { HashSet } from "./hash_set.ts";
-import { compareWithTree, stampReader, stampsOf } from "./compare_with_tree.ts";
+import { flushAll, provesByTime } from "../../disks/adapters/file_systems.ts";
+import { exists, namesIn } from "../../disks/adapters/folders.ts";
+import { isDirectory } from "../../disks/adapters/path_facts.ts";
+import { pacer } from "../../disks/adapters/pacer.ts";
+import { WriteBarrier } from "../../freeze/adapters/write_barrier.ts";
+import { equalFiles } from "../../patch/adapters/agent/equal_files.ts";
 import type { StartHelper } from "../../patch/adapters/agent/helper_process.ts";
+import type { Area } from "./areas.ts";
+import { type AreaFile, forEachFile, stampReader } from "./compare_with_tree.ts";
+import { changedAtMs, idOf } from "./entries.ts";
+import { HashSet } from "./hash_set.ts";
 
-/**
- * The paths of the unchanged files, for each area in order.
- * @param stamps the stamps of the files that are known to be equal
- */
-export async function sameFiles(
-  startHelper: StartHelper,
-  areas: readonly Area[],
-  stamps: HashSet,
-  signal: AbortSignal,
-): Promise<HashSet[]> {
-  const { unchanged } = await compareWithTree(startHelper, areas, [stamps], signal);
-  return areas.map((area) => unchanged.get(area)!);
+/** What was read while the app ran. */
+interface ReadAhead {
+  /** The stamps that the files had before they were read. */
+  readonly stamps: HashSet;
+  /** The absolute paths of those that equalled the fetched files. */
+  readonly equal: HashSet;
 }
 
-/** Compares while the app runs. Returns the stamps of the equal files, for {@link sameFiles}. */
-export async function stampsOfSame(
-  startHelper: StartHelper,
-  areas: readonly Area[],
-  signal: AbortSignal,
-): Promise<HashSet> {
-  const proven = new HashSet();
-  const stampsBefore: HashSet[] = [];
-  for (const area of areas) stampsBefore.push(await stampsOf(area.path, signal));
-  if (stampsBefore.every((stamps) => stamps.size === 0)) return proven;
+/** Each method takes the areas that are fetched by now, with the fetched trees as their `from`. */
+export class FetchedComparison {
+  /** The signatures of the fetched files. These never change, but more areas can be fetched. */
+  #fetched: { readonly areaCount: number; readonly signatures: HashSet } | undefined;
+  #ahead: ReadAhead | undefined;
 
-  const same = await sameFiles(startHelper, areas, new HashSet(), signal);
-  const stampOf = stampReader();
-  for (const [i, area] of areas.entries()) {
-    await listTree(area.path, { holes: area.holes, isLive: true, signal }, (entry) => {
-      const stamp = stampOf(area.path, entry);
-      // A file that the app has written to during the comparison has a new stamp.
-      if (same[i]!.has(entry.path) && stampsBefore[i]!.has(stamp)) proven.add(stamp);
+  /** Reads the files whose stamps will prove later that nothing has written to them since. */
+  async readAhead(helper: StartHelper, areas: readonly Area[], signal: AbortSignal): Promise<void> {
+    const provable = areas.filter((area) => provesByTime(area.path));
+    if (this.#ahead || provable.length === 0) return;
+    const toRead = new Map<Area, string[]>(provable.map((area) => [area, []]));
+    const stamps = new HashSet();
+    const stampOf = stampReader();
+    const barrier = await WriteBarrier.open(signal);
+    await this.#forEachAlike(areas, signal, ({ area, entry }) => {
+      const paths = toRead.get(area);
+      if (!paths || !barrier.include({ id: idOf(entry), ctimeMs: changedAtMs(entry) })) return;
+      stamps.add(stampOf(area.path, entry));
+      paths.push(entry.path);
+    });
+    await barrier.wait(signal);
+    // After a flush, the next write to a mapped page changes the file's stamp.
+    await flushAll(provable.map((area) => area.path));
+    const equal = new HashSet();
+    await readFiles(helper, toRead, signal, (area, path) => equal.add(area.path + path));
+    this.#ahead = { stamps, equal };
+  }
+
+  /** The paths of the unchanged files, for each area in order. Nothing may write meanwhile. */
+  async unchanged(
+    helper: StartHelper,
+    areas: readonly Area[],
+    signal: AbortSignal,
+  ): Promise<HashSet[]> {
+    const unchanged = new Map(areas.map((area) => [area, new HashSet()]));
+    const toRead = new Map<Area, string[]>(areas.map((area) => [area, []]));
+    const ahead = this.#ahead;
+    const stampOf = stampReader();
+    await this.#forEachAlike(areas, signal, ({ area, entry }) => {
+      if (!ahead?.stamps.has(stampOf(area.path, entry))) toRead.get(area)!.push(entry.path);
+      else if (ahead.equal.has(area.path + entry.path)) unchanged.get(area)!.add(entry.path);
+    });
+    await readFiles(helper, toRead, signal, (area, path) => unchanged.get(area)!.add(path));
+    return [...unchanged.values()];
+  }
+
+  /** Lists the present files that have the size, time, owner and hard links of the fetched ones. */
+  async #forEachAlike(
+    areas: readonly Area[],
+    signal: AbortSignal,
+    take: (file: AreaFile) => void,
+  ): Promise<void> {
+    if (areas.every(hasNoEntries)) return;
+    if (this.#fetched?.areaCount !== areas.length) {
+      const signatures = new HashSet();
+      await forEachFile(areas, "from", signal, (_, signature) => signatures.add(signature));
+      this.#fetched = { areaCount: areas.length, signatures };
+    }
+    const { signatures } = this.#fetched;
+    await forEachFile(areas, "path", signal, (file, signature) => {
+      if (signatures.has(signature)) take(file);
     });
   }
-  return proven;
+}
+
+const hasNoEntries = ({ path }: Area): boolean =>
+  !exists(path) || (isDirectory(path) && namesIn(path).length === 0);
+
+async function readFiles(
+  helper: StartHelper,
+  pathsByArea: ReadonlyMap<Area, readonly string[]>,
+  signal: AbortSignal,
+  onEqual: (area: Area, path: string) => void,
+): Promise<void> {
+  const pace = pacer();
+  for (const [area, paths] of pathsByArea) {
+    if (paths.length === 0) continue;
+    for (const path of await equalFiles(helper, { trees: [area.from, area.path], paths }, signal)) {
+      onEqual(area, path);
+      await pace();
+    }
+  }
 }

@@ -31,7 +31,7 @@ export interface TreeComparison {
   readonly added: ReadonlyMap<string, AddedFiles>;
 }
 
-interface AreaFile {
+export interface AreaFile {
   readonly area: Area;
   readonly entry: Entry;
 }
@@ -120,7 +120,7 @@ function withAddedFile(added: AddedFiles | undefined, { area, entry }: AreaFile)
 }
 
 /** Lists the plain files of one side of the comparison, each with its signature. */
-async function forEachFile(
+export async function forEachFile(
   areas: readonly Area[],
   side: "from" | "path",
   signal: AbortSignal,

@@ -6,12 +6,12 @@ import { FleetError, messageOf } from "@/src/base/errors.ts";
 import { DISK_FULL, exists } from "../../disks/adapters/folders.ts";
 import type { Area } from "./areas.ts";
 import { foldersOf } from "./entries.ts";
-import { HashSet } from "./hash_set.ts";
+import type { HashSet } from "./hash_set.ts";
 import { addWork } from "./swap_records.ts";
 import { type AreaPlan, titlesOf } from "./area_plan.ts";
 import { newWorkPath, workParentFor } from "../../disks/adapters/work_folders.ts";
 import { bytePath, isWithin, textPath } from "../../disks/adapters/byte_paths.ts";
-import { sameFiles, stampsOfSame } from "./compare_with_fetched.ts";
+import { FetchedComparison } from "./compare_with_fetched.ts";
 import { isAbsent } from "./selection.ts";
 import type { Source } from "./source.ts";
 import type { AreaToSwap } from "./new_journal.ts";
@@ -47,8 +47,7 @@ export class Staging {
   readonly plans: readonly AreaPlan[];
   readonly source: Source;
   readonly #zones: readonly Zone[];
-  /** The stamps (inode and ctime) of the files that {@link compareAhead} has found equal. */
-  #stampsOfEqual: HashSet | undefined;
+  readonly #comparison = new FetchedComparison();
 
   constructor(
     record: string,
@@ -99,18 +98,13 @@ export class Staging {
 
   /** Does the reading for {@link unchanged} while the app runs, which shortens its pause. */
   async compareAhead(startHelper: StartHelper, signal: AbortSignal): Promise<void> {
-    this.#stampsOfEqual ??= await stampsOfSame(
-      startHelper,
-      [...this.#wholeAreas().values()],
-      signal,
-    );
+    await this.#comparison.readAhead(startHelper, [...this.#wholeAreas().values()], signal);
   }
 
   /** Compares the present files with the fetched ones. */
   async unchanged(startHelper: StartHelper, signal: AbortSignal): Promise<UnchangedFiles> {
     const areas = this.#wholeAreas();
-    const stamps = this.#stampsOfEqual ?? new HashSet();
-    const same = await sameFiles(startHelper, [...areas.values()], stamps, signal);
+    const same = await this.#comparison.unchanged(startHelper, [...areas.values()], signal);
     return new Map(areas.keys().map((area, i) => [area, same[i]!]));
   }
 
