@@ -31,6 +31,7 @@ import type { OwnVolumes } from "@/src/features/volumes/wiring/volumes.ts";
 import { OwnState } from "./recovery/state_backups.wiring.ts";
 import type { Host } from "@/src/features/node_part.ts";
 import type { Blank } from "@/src/model/data/blank_data.ts";
+import { Recent } from "@/src/adapters/host/recent.ts";
 import { readBlank } from "@/src/features/volumes/guard/adapters/blank_folders.ts";
 
 const LOCATE_MS = 30_000;
@@ -57,6 +58,11 @@ export class OwnBackups {
   readonly #guard: DataGuard;
   readonly #faults: Faults | undefined;
   readonly #projects: ProjectFolders;
+  /** A snapshot never changes, and one command asks for the same record several times. */
+  readonly #recordPieces = new Recent<{ Text: string; IsLast: boolean }>({
+    keepMs: 30_000,
+    maxValues: 4,
+  });
 
   constructor({ engine, node, options: { dataDir }, logger: { faults } }: Host, own: OwnVolumes) {
     const { volumes, guard } = own;
@@ -167,7 +173,10 @@ export class OwnBackups {
       "backup-unused": ({ name }, { signal }) => this.#checkUnused(name, signal),
       // Reads a piece of the record that describes a stack's backup.
       "backup-recall": ({ access, snapshot, piece }, { signal }) =>
-        backups.records.read(access, snapshot, piece.offset, signal),
+        this.#recordPieces.getOrRead(
+          JSON.stringify([access, snapshot, piece.offset]),
+          () => backups.records.read(access, snapshot, piece.offset, signal),
+        ),
       "real-paths": ({ paths }) => realPaths(paths),
       "project-write": async (piece) => {
         const answer = await this.#projects.receive(piece);

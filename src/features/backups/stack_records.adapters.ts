@@ -2,7 +2,7 @@
  * Stores the record of a stack's backup as a snapshot, and reads it back. The managers encrypt it,
  * and send and fetch it in pieces, because a call to a node has a limited size.
  */
-import { FleetError } from "@/src/base/errors.ts";
+import { factsOf, FleetError } from "@/src/base/errors.ts";
 import type { RepositoryAccess } from "./repository/model/backup_repository.ts";
 import { isSnapshotId } from "./records/model/snapshot.ts";
 import { MAX_RECORD_CHARS, PIECE_CHARS, type RecordPiece } from "./records/model/stack_backup.ts";
@@ -55,7 +55,8 @@ export class StackRecords {
     tags: readonly string[],
     signal: AbortSignal,
   ): Promise<string> {
-    const source = ["--stdin", "--stdin-filename", FILE];
+    // With `--force`, restic does not read all snapshots in search of a parent.
+    const source = ["--force", "--stdin", "--stdin-filename", FILE];
     // The host of a volume's snapshot is its name. With the `@`, no volume has this one.
     const args = ["backup", "--json", ...source, "--host", `${origin.stack}@`, ...tagArgs(tags)];
     let snapshotId: string | undefined;
@@ -71,8 +72,8 @@ export class StackRecords {
   }
 
   /**
-   * Returns the piece of a record that begins at `offset`. Before the first piece, it checks that
-   * the snapshot can be restored.
+   * Returns the piece of a record that begins at `offset`.
+   * @throws FleetError invalid if the record is damaged
    */
   async read(
     access: RepositoryAccess,
@@ -89,8 +90,12 @@ export class StackRecords {
     };
     // Without `--quiet`, an old restic prints notes on its cache before the file.
     const args = ["dump", snapshot, `/${FILE}`, "--quiet"] as const;
-    if (offset === 0) await checkRestorable(this.#open(access), [snapshot], signal);
-    await readSnapshot(this.#open(access), args, { signal, onBytes });
+    const restic = this.#open(access);
+    await readSnapshot(restic, args, { signal, onBytes }).catch(async (error: unknown) => {
+      // restic's words do not show every damage as such.
+      if (!factsOf(error)?.isUnread) await checkRestorable(restic, [snapshot], signal);
+      throw error;
+    });
     const end = offset + ANSWER_CHARS;
     return { Text: text.slice(offset, end), IsLast: end >= text.length };
   }

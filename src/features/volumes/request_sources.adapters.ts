@@ -93,6 +93,7 @@ async function replaceParts(
     pathsOfOtherApps: ofOtherApps,
     checkLinks: () => checkLinks(parts, pathOf),
     source: async (signal) => withPresentNames(await openSource(signal), parts),
+    sourceKey: kind === "repository" ? JSON.stringify([access, parts]) : undefined,
     labelsOf: (name) => parts.find((part) => part.name === name)?.labels,
     // Files that equal the restored ones stay in place.
     compares: true,

@@ -8,6 +8,7 @@ import { maybeJson } from "@/src/base/parse_json.ts";
 import { readTar, type TarItem, toTarPath, writeTar } from "@/src/base/tar_stream.ts";
 import { findSparseFiles, type SparseFiles } from "../../restore/adapters/sparse_files.ts";
 import { advanced } from "@/src/adapters/host/progress.ts";
+import { Recent } from "@/src/adapters/host/recent.ts";
 import { cleanPath, dataTitle } from "@/src/model/data/task_data.ts";
 import {
   type BytePath,
@@ -49,8 +50,16 @@ function rootIn(snapshot: Listed, name: string): string | undefined {
   return path !== undefined && path === cleanPath(path) ? path : undefined;
 }
 
+/** A snapshot's id is the hash of its file, so a path that its tags have named stays true. */
+const recentRoots = new Recent<string>({ keepMs: 30_000, maxValues: 16 });
+
 /** @throws FleetError not-found */
-export async function savedRoot(
+export function savedRoot(restic: Restic, saved: SavedPath, signal: AbortSignal): Promise<string> {
+  const key = `${saved.snapshot} ${saved.name}`;
+  return recentRoots.getOrRead(key, () => readRoot(restic, saved, signal));
+}
+
+async function readRoot(
   restic: Restic,
   { snapshot, name }: SavedPath,
   signal: AbortSignal,

@@ -3,7 +3,7 @@
  * caller's callbacks.
  */
 import { FleetError } from "@/src/base/errors.ts";
-import { type LineLimit, readLines } from "@/src/base/lines.ts";
+import { type LineLimit, LineSplitter, readLines } from "@/src/base/lines.ts";
 import { ResticErrors } from "./restic_errors.ts";
 import { maybeJson } from "@/src/base/parse_json.ts";
 import { advanced } from "@/src/adapters/host/progress.ts";
@@ -43,14 +43,17 @@ export async function readOutput(
     return;
   }
   let counts = "";
-  for await (const line of readLines(stream, { maxChars: MAX_CHARS, tooLong })) {
+  const take = (line: string): void => {
     // A changed counter is reported as progress. Nothing else shows that restic still works on
     // unchanged files of a slow share, which cost it neither bytes nor processor time.
     const newCounts = line.match(STATUS_COUNTS)?.join() ?? counts;
     if (newCounts !== counts) advanced();
     counts = newCounts;
     onLine?.(line);
-  }
+  };
+  const lines = new LineSplitter({ maxChars: MAX_CHARS, tooLong });
+  for await (const bytes of stream) lines.take(bytes).forEach(take);
+  lines.end().forEach(take);
 }
 
 /** Aborts `giveUp` once the errors show that restic cannot succeed. */

@@ -151,7 +151,8 @@ export class SnapshotListing {
     for (const chunk of this.#chunks) {
       const overlapsTree = isWithin(chunk.folder, top) || isWithin(top, chunk.folder);
       if (!overlapsTree) continue;
-      for (const { unclear, ...entry } of entriesOf(chunk)) {
+      for (const entry of entriesOf(chunk)) {
+        const { unclear } = entry;
         const exact = unclear === undefined ? entry.path : this.#exactPaths[unclear]!;
         const path = below(top, exact);
         const bytes = entry.bytes - (this.sparseFiles.get(exact)?.holeBytes ?? 0);

@@ -32,11 +32,9 @@ export async function snapshotSource(
 ): Promise<Source> {
   // If this process may not set setuid and setgid bits, restic silently restores wrong modes.
   if (isSetIdForbidden()) throw new FleetError("unavailable", SET_ID_FORBIDDEN);
-  await checkRestorable(restic, [...new Set(wanted.values())], signal);
-  const listings = new Map<string, SnapshotListing>();
+  const listings = await checkedListings(restic, [...new Set(wanted.values())], signal);
   const origins = new Map<string, Origin>();
   for (const [name, id] of wanted) {
-    if (!listings.has(id)) listings.set(id, await SnapshotListing.open(restic, id, signal));
     const origin = originIn(listings.get(id)!, id, name, wanted.size === 1);
     if (origin) origins.set(name, origin);
   }
@@ -71,6 +69,26 @@ export async function snapshotSource(
     archiveDepth: (from) => parseSourcePath(from).path.split("/").length - 1,
     leastBytes: (signal) => leastBytes(restic, [...listings.keys()], signal),
   };
+}
+
+/** Lists the snapshots while they are checked. The check's refusal wins, as it names a way out. */
+async function checkedListings(
+  restic: Restic,
+  ids: readonly string[],
+  caller: AbortSignal,
+): Promise<Map<string, SnapshotListing>> {
+  const refused = new AbortController();
+  const signal = AbortSignal.any([caller, refused.signal]);
+  const listAll = async () => {
+    const listings = new Map<string, SnapshotListing>();
+    for (const id of ids) listings.set(id, await SnapshotListing.open(restic, id, signal));
+    return listings;
+  };
+  const listing = listAll();
+  const checking = checkRestorable(restic, ids, caller).catch((error) => refused.abort(error));
+  await Promise.allSettled([listing, checking]);
+  signal.throwIfAborted();
+  return await listing;
 }
 
 /**

@@ -4,7 +4,8 @@
  */
 import { hash } from "node:crypto";
 
-const hashOf = (text: string): bigint => hash("sha1", text, "buffer").readBigUInt64BE();
+/** The hash is read as text, because the runtime frees a million small buffers too late. */
+const hashOf = (text: string): bigint => BigInt(`0x${hash("sha1", text).slice(0, 16)}`);
 
 /** A set that takes 8 bytes for each text, so that a small machine can hold a million paths. */
 export class HashSet {

@@ -35,6 +35,8 @@ export interface Replacement {
   checkLinks?(): Promise<void>;
   /** Opens the new data. */
   source(signal: AbortSignal): Source | Promise<Source>;
+  /** Set if the new data never changes. A job then takes over the source of its dry run. */
+  readonly sourceKey?: string | undefined;
   /** The labels for a volume that the engine lacks, and that the job must create. */
   labelsOf?(name: string): LocalVolume["labels"] | undefined;
   /** Small JSON files to write once the new data is in place. */

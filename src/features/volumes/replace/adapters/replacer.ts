@@ -2,6 +2,7 @@
  * The one way in which a node replaces the data of volumes and folders. The leader requests the
  * steps one by one, and this file keeps a job's progress between them.
  */
+import { Recent } from "@/src/adapters/host/recent.ts";
 import { overlaps } from "@/src/model/data/task_data.ts";
 import { repositoryFiles } from "./repository_files.ts";
 import type { EngineVolumes } from "../../inventory/adapters/engine_volumes.ts";
@@ -51,6 +52,8 @@ export class Replacer {
   readonly #startHelper: StartHelper;
   /** The jobs between their first and last step. At most one for each volume or folder. */
   readonly #openJobs = new Set<OpenJob>();
+  /** The sources that dry runs have opened. Opening a backup checks and lists all its files. */
+  readonly #plannedSources = new Recent<Source>({ keepMs: 2 * 60_000, maxValues: 2 });
 
   constructor(engine: EngineVolumes, data: LocalData, swaps: Swaps, startHelper: StartHelper) {
     this.#startHelper = startHelper;
@@ -146,6 +149,7 @@ export class Replacer {
       mayOverwrite: job.mayOverwrite ?? false,
       signal,
     });
+    if (job.sourceKey) this.#plannedSources.keep(job.sourceKey, source);
     return resultsOf(job.names, layout, plan);
   }
 
@@ -153,7 +157,8 @@ export class Replacer {
   async #resumeOrPlan(ownFolder: string, job: Replacement, signal: AbortSignal): Promise<OpenJob> {
     const { at, names, mayOverwrite = false, projects = [] } = job;
     const earlier = [...this.#openJobs].find((other) => isSameJob(other, job));
-    const source = earlier?.staging.source ?? await job.source(signal);
+    const source = earlier?.staging.source ?? this.#plannedSources.take(job.sourceKey ?? "") ??
+      await job.source(signal);
     const layout = await this.#readLayout(job, source, signal);
     // The job can be dropped while the disks are read, so the set is checked last.
     if (earlier && await isPlanCurrent(earlier, layout, signal) && this.#openJobs.has(earlier)) {
