@@ -185,7 +185,7 @@ Deno.test("a cluster of two serves without its manager", async (t) => {
       await until(
         "doctor names the stopped container",
         async () =>
-          /s_app\.1 waits: a person has stopped/.test(
+          /s_app\.1 waits[:;] a person has stopped/.test(
             (await lab.try("h2", "doctor", "--local")).stdout,
           ),
       );
@@ -212,7 +212,7 @@ Deno.test("a cluster of two serves without its manager", async (t) => {
       // During each attempt, the task counts as starting.
       await until("doctor names the missing folder", async () => {
         const said = await lab.try("h2", "doctor", "--local");
-        return /photos\.1 waits: .* is missing on its node/.test(said.stdout);
+        return /photos\.1 waits[:;] .* is missing on its node/.test(said.stdout);
       });
       await Deno.rename(`${folder}.unmounted`, folder);
       await until("the task resumes with its folder", async () => await onWorker("photos") !== "");
