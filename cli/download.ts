@@ -2,7 +2,7 @@
 import { FleetError } from "@/src/base/errors.ts";
 import { printableLine } from "@/src/base/printable.ts";
 import { absolutePath } from "@/src/core/stack/paths.ts";
-import { SQLITE_ENDINGS } from "@/src/features/backups/files/model/backup_files.ts";
+import { SQLITE_ENDINGS } from "@/src/features/backups/files/backup_files.model.ts";
 import type { VerbContext } from "./verb.ts";
 
 export const targetFolder = ({ env }: VerbContext, to: string): string =>

@@ -1,5 +1,5 @@
 import { ApiError } from "@/src/client/client.ts";
-import type { ComposeProjects } from "@/src/features/stacks/takeover/model/compose_projects.ts";
+import type { ComposeProjects } from "@/src/features/stacks/takeover/compose_projects.model.ts";
 import type { VerbContext } from "../verb.ts";
 
 /** The projects that Docker Compose still has on the nodes. Only administrators see them. */

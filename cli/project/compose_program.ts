@@ -5,7 +5,7 @@ import { ignoreMissing } from "@/src/client/client.ts";
 import { segment } from "@/src/client/query.ts";
 import { childConfig } from "@/src/features/stacks/docker_config/child_config.client.ts";
 import type { StackInput } from "@/src/features/stacks/read/client/stack_input.ts";
-import type { EjectPlan } from "@/src/features/stacks/takeover/model/eject.ts";
+import type { EjectPlan } from "@/src/features/stacks/takeover/eject.model.ts";
 import { keyParts } from "@/src/core/stack/convert/unnamed_volumes.ts";
 import { localImage, nameOf } from "@/src/core/stack/naming.ts";
 import { PROJECT_LABEL, SERVICE_LABEL, stackService } from "@/src/model/stacks/compose_labels.ts";

@@ -3,7 +3,7 @@ import { keptVolumes } from "@/src/core/stack/convert/unnamed_volumes.ts";
 import type { ApiService } from "@/src/client/api_types.ts";
 import type { DownRequest } from "@/src/features/stacks/down/down_request.model.ts";
 import type { StackDetails } from "@/src/features/stacks/overview/listed_stack.model.ts";
-import type { KeptData } from "@/src/features/stacks/data/model/kept_data.ts";
+import type { KeptData } from "@/src/features/stacks/data/kept_data.model.ts";
 import { STACKS_FOLDER } from "@/src/model/containers/bind_settings.ts";
 import {
   checkNoVolumeIsLeft,

@@ -4,7 +4,7 @@ import { ignoreMissing, parseHost } from "@/src/client/client.ts";
 import { segment } from "@/src/client/query.ts";
 import { stackPath } from "@/src/features/stacks/deploy/deployments.client.ts";
 import { readStackInput } from "@/src/features/stacks/read/client/stack_input.ts";
-import type { EjectPlan, EjectRequest } from "@/src/features/stacks/takeover/model/eject.ts";
+import type { EjectPlan, EjectRequest } from "@/src/features/stacks/takeover/eject.model.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
 import { confirm } from "../confirm.ts";
 import { settleFiles } from "../stack/left_behind.ts";

@@ -8,7 +8,7 @@ import {
   unnamedVolumes,
 } from "@/src/core/stack/convert/unnamed_volumes.ts";
 import type { StackInput } from "@/src/features/stacks/read/client/stack_input.ts";
-import type { EjectPlan, EjectRequest } from "@/src/features/stacks/takeover/model/eject.ts";
+import type { EjectPlan, EjectRequest } from "@/src/features/stacks/takeover/eject.model.ts";
 import { PROJECT_LABEL } from "@/src/model/stacks/compose_labels.ts";
 import { cleanPath, commonMounts, dataTitle } from "@/src/model/data/task_data.ts";
 import { bytesText } from "../render/text.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { EjectPlan } from "@/src/features/stacks/takeover/model/eject.ts";
+import type { EjectPlan } from "@/src/features/stacks/takeover/eject.model.ts";
 import { FakeEnvironment } from "../testing/fake_environment.ts";
 import type { VerbContext } from "../verb.ts";
 import { bringHome } from "./eject.ts";

@@ -12,7 +12,7 @@ import { copyOf } from "@/src/model/images/cluster_image.ts";
 import { stackService } from "@/src/model/stacks/compose_labels.ts";
 import { taggedImage } from "@/src/model/images/tagged_image.ts";
 import type { VerbContext } from "../verb.ts";
-import type { EjectPlan } from "@/src/features/stacks/takeover/model/eject.ts";
+import type { EjectPlan } from "@/src/features/stacks/takeover/eject.model.ts";
 import { digestIn, withoutDigest } from "@/src/model/images/image_digest.ts";
 
 type Context = Pick<VerbContext, "client" | "env">;

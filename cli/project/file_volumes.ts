@@ -1,7 +1,7 @@
 /** Says which volumes the compose file in this folder calls its own, and which external. */
 import { nameOf } from "@/src/core/stack/naming.ts";
 import { NO_NEEDS } from "@/src/core/stack/load/unread_files.ts";
-import type { KeptData } from "@/src/features/stacks/data/model/kept_data.ts";
+import type { KeptData } from "@/src/features/stacks/data/kept_data.model.ts";
 import { readCompose } from "@/src/features/stacks/read/client/read_compose.ts";
 import type { VerbContext } from "../verb.ts";
 import { composeFlags, type ProjectFlags } from "./project_flags.ts";

@@ -3,7 +3,7 @@ import { FleetError, kindOf } from "@/src/base/errors.ts";
 import { printableLine } from "@/src/base/printable.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
 import { typablePath } from "@/src/base/typable_path.ts";
-import type { BackupListing, OlderFile } from "@/src/features/backups/files/model/backup_files.ts";
+import type { BackupListing, OlderFile } from "@/src/features/backups/files/backup_files.model.ts";
 import { type ListOptions, type ListShape, renderList } from "../render/list.ts";
 import { show } from "../show.ts";
 import { ago, bytesText, timeText } from "../render/text.ts";

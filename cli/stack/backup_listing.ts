@@ -2,7 +2,7 @@
 import { kindOf } from "@/src/base/errors.ts";
 import { printableLine } from "@/src/base/printable.ts";
 import { ignoreMissing } from "@/src/client/client.ts";
-import type { BackupListing } from "@/src/features/backups/files/model/backup_files.ts";
+import type { BackupListing } from "@/src/features/backups/files/backup_files.model.ts";
 import { timeText } from "../render/text.ts";
 import type { VerbContext } from "../verb.ts";
 import { stackPath } from "./follow_data.ts";

@@ -4,7 +4,7 @@ import { type ApiClient, ignoreMissing } from "@/src/client/client.ts";
 import { stackPath } from "@/src/features/stacks/deploy/deployments.client.ts";
 import type { StackDetails } from "@/src/features/stacks/overview/listed_stack.model.ts";
 import type { Removal } from "@/src/features/stacks/down/down_request.model.ts";
-import type { KeptData } from "@/src/features/stacks/data/model/kept_data.ts";
+import type { KeptData } from "@/src/features/stacks/data/kept_data.model.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import { isVolumeName } from "@/src/model/data/volume.ts";
 import type { VerbContext } from "../verb.ts";

@@ -6,7 +6,7 @@ import {
   filesText,
   type PathRestoreAnswer,
   resultLines,
-} from "@/src/features/backups/files/model/backup_files.ts";
+} from "@/src/features/backups/files/backup_files.model.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
 import { confirm } from "../confirm.ts";
 import { checkNameIsFree, downloading, targetFolder } from "../download.ts";

@@ -6,7 +6,7 @@ import {
   filesText,
   type PutAnswer,
   resultLines,
-} from "@/src/features/backups/files/model/backup_files.ts";
+} from "@/src/features/backups/files/backup_files.model.ts";
 import {
   chooseHolder,
   KEPT_ID,

@@ -4,7 +4,7 @@ import {
   type BackupFile,
   type BackupListing,
   SQLITE_ENDINGS,
-} from "@/src/features/backups/files/model/backup_files.ts";
+} from "@/src/features/backups/files/backup_files.model.ts";
 import type { StackBackup } from "@/src/features/backups/records/model/stack_backup.ts";
 import { get, getJson, send } from "../api.ts";
 import { bytes, dateTime } from "../format.ts";

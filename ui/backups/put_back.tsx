@@ -1,6 +1,6 @@
 /** Asks before single files go back in their place, from a backup or from a kept tree. */
 import { useState } from "preact/hooks";
-import { type PutAnswer, resultLines } from "@/src/features/backups/files/model/backup_files.ts";
+import { type PutAnswer, resultLines } from "@/src/features/backups/files/backup_files.model.ts";
 import type { PutBack as KeptFiles } from "@/src/features/volumes/kept/kept_tree.model.ts";
 import { send } from "../api.ts";
 import { useLoaded } from "../hooks.ts";

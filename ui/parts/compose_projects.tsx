@@ -1,4 +1,4 @@
-import type { ComposeProjects as Listed } from "@/src/features/stacks/takeover/model/compose_projects.ts";
+import type { ComposeProjects as Listed } from "@/src/features/stacks/takeover/compose_projects.model.ts";
 import { getJson, isOperator } from "../api.ts";
 import { counted } from "../format.ts";
 import { useLoaded } from "../hooks.ts";

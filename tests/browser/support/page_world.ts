@@ -13,7 +13,7 @@ import type { Backend } from "@/src/api/backend.ts";
 import { answerConnection } from "@/src/base/http/answer.ts";
 import { silentLogger } from "@/src/base/log.ts";
 import { recordHistory } from "@/src/features/history/recorder.leader.ts";
-import type { FoundProject } from "@/src/features/stacks/takeover/model/compose_projects.ts";
+import type { FoundProject } from "@/src/features/stacks/takeover/compose_projects.model.ts";
 import type { NodeUsage } from "@/src/model/nodes/node_usage.ts";
 import { Transaction } from "@/src/core/store/transaction.ts";
 import { DAY_STEP_MS, DAY_STEPS } from "@/src/model/metrics/day_steps.ts";

@@ -1,7 +1,7 @@
 /** A box on which Docker Compose still runs a part, with a second node beside it. */
 import assert from "node:assert/strict";
 import { fetchCompose } from "@/scripts/fetch_compose.ts";
-import type { ComposeProjects } from "@/src/features/stacks/takeover/model/compose_projects.ts";
+import type { ComposeProjects } from "@/src/features/stacks/takeover/compose_projects.model.ts";
 import { until } from "../../support/until.ts";
 import { withFleetLab } from "../support/fleet_lab.ts";
 

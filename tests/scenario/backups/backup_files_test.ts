@@ -1,6 +1,6 @@
 /** Single files of a backup: the real routes, with fake nodes. */
 import assert from "node:assert/strict";
-import type { OlderFile } from "@/src/features/backups/files/model/backup_files.ts";
+import type { OlderFile } from "@/src/features/backups/files/backup_files.model.ts";
 import type { KeptTree } from "@/src/features/volumes/kept/kept_tree.model.ts";
 import type { Person } from "@/src/model/access/person.ts";
 import { SHOP, shopFile, stackDataWorld } from "../volumes/stack_data_world.ts";

@@ -9,7 +9,7 @@ import { STACK_CALLS } from "@/src/features/stacks/stack_calls.model.ts";
 import { UPDATE_CALLS } from "@/src/features/updates/job/model/update_calls.ts";
 import { BACKUP_CALLS, STATE_CALLS } from "@/src/features/backups/repository/model/backup_calls.ts";
 import { CHECK_CALLS } from "@/src/features/backups/checks/check_calls.model.ts";
-import { FILE_CALLS } from "@/src/features/backups/files/model/file_calls.ts";
+import { FILE_CALLS } from "@/src/features/backups/files/file_calls.model.ts";
 import { DATA_CALLS } from "@/src/features/volumes/jobs/data_calls.model.ts";
 import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
 import { DASHBOARD_CALLS, KERNEL_CALLS, MACHINE_CALLS } from "@/src/model/calls/kernel_calls.ts";

@@ -5,7 +5,7 @@ import { resultLines } from "@/src/base/http/result_lines.ts";
 import { silentLogger } from "@/src/base/log.ts";
 import { newTask } from "@/src/core/orchestrator/new_task.ts";
 import { listProblems } from "@/src/core/problems/list.ts";
-import { FileCheck } from "@/src/features/stacks/project_files/leader/stale_files.ts";
+import { FileCheck } from "@/src/features/stacks/project_files/stale_files.leader.ts";
 import { isEdited } from "@/src/features/stacks/project_files/adapters/read_content.ts";
 import { decodeArgs } from "@/src/model/calls/node_call.ts";
 import { ManualClock } from "../../support/manual_clock.ts";

@@ -8,7 +8,7 @@ import { assignmentsOf } from "@/src/core/dispatcher/assignments.ts";
 import { newTask } from "@/src/core/orchestrator/new_task.ts";
 import { listProblems } from "@/src/core/problems/list.ts";
 import { readContent } from "@/src/features/stacks/project_files/adapters/read_content.ts";
-import { EditCheck } from "@/src/features/stacks/project_files/leader/store_edits.ts";
+import { EditCheck } from "@/src/features/stacks/project_files/store_edits.leader.ts";
 import { schedule } from "@/src/core/scheduler/scheduler.ts";
 import { fitOfApp } from "@/src/core/scheduler/fit.ts";
 import { waitsForPerson } from "@/src/model/data/data_waits.ts";

@@ -8,7 +8,7 @@ import { leaseChanges } from "@/src/core/data/failover/lease_terms.ts";
 import { standbyState } from "@/src/core/data/standby/standby_state.ts";
 import { desiredStack } from "@/src/core/stack/convert/desired.ts";
 import { load } from "@/src/core/stack/test_support.ts";
-import { StandbyNodes } from "@/src/features/stacks/standby/leader/prepare_nodes.ts";
+import { StandbyNodes } from "@/src/features/stacks/standby/prepare_nodes.leader.ts";
 import { dueCopies } from "@/src/features/volumes/standby/core/due_copies.ts";
 import { MACHINE_LABEL } from "@/src/model/containers/bind_settings.ts";
 import { timeText } from "@/src/model/meta.ts";

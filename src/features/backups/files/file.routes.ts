@@ -11,7 +11,7 @@ import { bool, obj, opt, str } from "@/src/model/json.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import { askAnyNode } from "../repository/handlers/read_repository.ts";
 import { pathOfPart, savedName } from "./core/backup_paths.ts";
-import { FILE_CALLS } from "./model/file_calls.ts";
+import { FILE_CALLS } from "./file_calls.model.ts";
 import { findPath, type FoundPath, isBelow, type PathRequest } from "./handlers/find_path.ts";
 import { olderFiles } from "./handlers/older_files.ts";
 import { putKeptFiles, putPath } from "./handlers/put_path.ts";

@@ -8,7 +8,7 @@ import { ArrivingOrders } from "../restore/adapters/arriving_orders.ts";
 import { putKept, putProject, putSaved } from "./adapters/put_sources.ts";
 import { firstWithPath, listSaved, savedArchive } from "./adapters/saved_files.ts";
 import { olderVersions } from "./adapters/saved_versions.ts";
-import { FILE_CALLS } from "./model/file_calls.ts";
+import { FILE_CALLS } from "./file_calls.model.ts";
 
 interface Parts {
   readonly volumes: NodeVolumes;

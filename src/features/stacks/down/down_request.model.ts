@@ -2,7 +2,7 @@
 import { bool, type Infer, list, obj, opt, str } from "@/src/model/json.ts";
 import type { Deployment } from "../records/model/stack.ts";
 import { stopFields } from "../operations/operation.model.ts";
-import type { KeptData } from "../data/model/kept_data.ts";
+import type { KeptData } from "../data/kept_data.model.ts";
 
 export const DownRequest = obj({
   /** The keys of services in the compose file. None means all, with the stack's networks. */

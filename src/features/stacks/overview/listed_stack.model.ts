@@ -2,7 +2,7 @@
 import type { Stack } from "../records/model/stack.ts";
 import type { DeploymentResult, VersionCause } from "@/src/model/stacks/versions.ts";
 import type { Finding } from "../records/model/finding.ts";
-import type { KeptData } from "../data/model/kept_data.ts";
+import type { KeptData } from "../data/kept_data.model.ts";
 import type { Origin } from "../versions/model/origin.ts";
 
 /** A version as lists show it. */

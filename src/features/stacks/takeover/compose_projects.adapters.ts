@@ -2,7 +2,7 @@
 import { type EngineApi, engineGet, filtersQuery } from "@/src/adapters/docker/engine.ts";
 import type { ListedContainer } from "@/src/adapters/docker/inspection.ts";
 import { composeServiceOf, PROJECT_LABEL } from "@/src/model/stacks/compose_labels.ts";
-import { type FoundProject, MAX_PROJECTS } from "./model/compose_projects.ts";
+import { type FoundProject, MAX_PROJECTS } from "./compose_projects.model.ts";
 
 /** The projects of Docker Compose that have containers on this node's engine. */
 export async function findProjects(

@@ -14,7 +14,7 @@ import {
   type ComposeProjects,
   MAX_PROJECTS,
   TAKEOVER_CALLS,
-} from "./model/compose_projects.ts";
+} from "./compose_projects.model.ts";
 
 /** The time for the answers of all nodes together. */
 const ASK_TIMEOUT_MS = 5_000;

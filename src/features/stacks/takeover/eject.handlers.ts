@@ -15,7 +15,7 @@ import { planEject } from "./core/eject_plan.ts";
 import { refuseEject } from "./core/leaving_stack.ts";
 import { keptSecrets } from "../project_files/core/updated_files.ts";
 import { behindRefusal } from "../images/core/files_behind.ts";
-import type { DataForCompose, EjectPlan, EjectRequest } from "./model/eject.ts";
+import type { DataForCompose, EjectPlan, EjectRequest } from "./eject.model.ts";
 import { quickPlan } from "../plan/handlers/planner.ts";
 import { readAs } from "../request/read_as.handlers.ts";
 import { checkIsNoClone } from "@/src/model/stacks/clone.ts";

@@ -1,7 +1,7 @@
 /** Puts the managers on machines, and elects a leader as Raft would on the present network. */
 import { randomInt } from "@/src/base/random.ts";
 import { recordStalls } from "@/src/features/jobs/record_stalls.leader.ts";
-import { StandbyNodes } from "@/src/features/stacks/standby/leader/prepare_nodes.ts";
+import { StandbyNodes } from "@/src/features/stacks/standby/prepare_nodes.leader.ts";
 import { runUpdates } from "@/src/features/updates/safe_update/leader/updater.ts";
 import { leadVolumes } from "@/src/features/volumes/leader_volumes.leader.ts";
 import type { Leader } from "@/src/roles/manager/cluster_work.ts";

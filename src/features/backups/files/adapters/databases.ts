@@ -2,7 +2,7 @@
 import { fileKind } from "@/src/adapters/host/file_kind.ts";
 import { textPath } from "@/src/features/volumes/disks/adapters/byte_paths.ts";
 import type { OpenFolder } from "@/src/features/volumes/disks/adapters/open_folder.ts";
-import { SQLITE_ENDINGS } from "../model/backup_files.ts";
+import { SQLITE_ENDINGS } from "../backup_files.model.ts";
 
 /**
  * A folder with all files of one row belongs to a database as a whole: PostgreSQL, MySQL, MariaDB,

@@ -8,7 +8,7 @@ import { textPath } from "@/src/features/volumes/disks/adapters/byte_paths.ts";
 import { isDataEntry } from "@/src/features/volumes/disks/adapters/folders.ts";
 import type { EntryFacts, OpenFolder } from "@/src/features/volumes/disks/adapters/open_folder.ts";
 import { pacer } from "@/src/features/volumes/disks/adapters/pacer.ts";
-import { SQLITE_ENDINGS } from "../model/backup_files.ts";
+import { SQLITE_ENDINGS } from "../backup_files.model.ts";
 import {
   isDatabaseFile,
   isDatabaseFolder,

@@ -21,7 +21,7 @@ import {
   newWorkPath,
   workParentsOutside,
 } from "@/src/features/volumes/disks/adapters/work_folders.ts";
-import type { PutResult } from "../model/backup_files.ts";
+import type { PutResult } from "../backup_files.model.ts";
 import { ChangeWriter } from "./apply_changes.ts";
 import { OpenForWriting } from "./databases.ts";
 import { ChangePlanner } from "./plan_changes.ts";

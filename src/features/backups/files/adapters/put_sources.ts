@@ -23,7 +23,7 @@ import type { Restic } from "../../repository/adapters/restic.ts";
 import { accessByPath, addItem } from "../../restore/adapters/add_item.ts";
 import { checkPaths } from "../../restore/adapters/write_project.ts";
 import type { ProjectOrder } from "../../records/model/project_folder.ts";
-import type { PutResult } from "../model/backup_files.ts";
+import type { PutResult } from "../backup_files.model.ts";
 import { putFiles, type PutJob } from "./put_files.ts";
 import { type SavedPath, savedRoom, savedRoot, withSqliteFiles } from "./saved_files.ts";
 import { savedSpelling } from "./saved_names.ts";

@@ -22,7 +22,7 @@ import { partIdsOf, partsOf } from "../../repository/adapters/read_tags.ts";
 import type { Restic } from "../../repository/adapters/restic.ts";
 import { type Listed, listSnapshots } from "../../repository/adapters/snapshot_list.ts";
 import { PART, RECORD } from "../../repository/adapters/tag_names.ts";
-import { type FileFacts, fitsPattern, MAX_LISTED, SQLITE_ENDINGS } from "../model/backup_files.ts";
+import { type FileFacts, fitsPattern, MAX_LISTED, SQLITE_ENDINGS } from "../backup_files.model.ts";
 import { eachEntry, readableName, savedSpelling } from "./saved_names.ts";
 
 const TYPES: Readonly<Record<string, FileFacts["Type"]>> = {

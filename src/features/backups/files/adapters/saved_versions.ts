@@ -5,7 +5,7 @@
 import { type BytePath, bytePath } from "@/src/features/volumes/disks/adapters/byte_paths.ts";
 import type { Restic } from "../../repository/adapters/restic.ts";
 import { shortResticId } from "../../repository/model/restic_ids.ts";
-import { type FileFacts, fitsPattern, MAX_LISTED } from "../model/backup_files.ts";
+import { type FileFacts, fitsPattern, MAX_LISTED } from "../backup_files.model.ts";
 import { type Search, type SearchedSnapshot, snapshotsToSearch } from "./saved_files.ts";
 import { composedName, readableName } from "./saved_names.ts";
 import { eachByteLine } from "../../repository/adapters/exact_paths.ts";

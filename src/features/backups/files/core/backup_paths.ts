@@ -11,7 +11,7 @@ import { serviceOfSlot } from "@/src/core/data/location/task_data.ts";
 import { absolutePath } from "@/src/core/stack/paths.ts";
 import { cleanPath, commonMounts, isFolder, isInside } from "@/src/model/data/task_data.ts";
 import type { StackRecord } from "../../records/model/stack_backup.ts";
-import type { BackupFile } from "../model/backup_files.ts";
+import type { BackupFile } from "../backup_files.model.ts";
 
 export type SavedPart = StackRecord["Parts"][number];
 

@@ -10,7 +10,7 @@ import type { View } from "@/src/model/view.ts";
 import type { StackRecord } from "../../records/model/stack_backup.ts";
 import { projectItems } from "../../restore/core/project_items.ts";
 import { outsideData } from "../../restore/core/project_plan.ts";
-import type { FileFacts } from "../model/backup_files.ts";
+import type { FileFacts } from "../backup_files.model.ts";
 import { pathIn } from "../../records/core/stored_project.ts";
 import { isAtOrBelow, projectFolder, scopeOf, shortName } from "./backup_paths.ts";
 

@@ -45,8 +45,8 @@ import {
   type BackupListing,
   fitsPattern,
   MAX_LISTED,
-} from "../model/backup_files.ts";
-import { FILE_CALLS } from "../model/file_calls.ts";
+} from "../backup_files.model.ts";
+import { FILE_CALLS } from "../file_calls.model.ts";
 import { haveSameOrigin } from "../../records/model/backup_origin.ts";
 import { isProjectPart } from "../../records/model/project_parts.ts";
 

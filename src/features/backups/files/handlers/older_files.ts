@@ -4,8 +4,8 @@ import { backupsOf } from "../../restore/handlers/list_backups.ts";
 import type { StackBackup } from "../../records/model/stack_backup.ts";
 import { askAnyNode } from "../../repository/handlers/read_repository.ts";
 import { type InData, savedName } from "../core/backup_paths.ts";
-import { MAX_LISTED, type OlderFile, type OlderFiles } from "../model/backup_files.ts";
-import { FILE_CALLS } from "../model/file_calls.ts";
+import { MAX_LISTED, type OlderFile, type OlderFiles } from "../backup_files.model.ts";
+import { FILE_CALLS } from "../file_calls.model.ts";
 import { type FoundPath, lookUp, MAX_OPENED, MAX_SEARCHED, type PathRequest } from "./find_path.ts";
 import { haveSameOrigin } from "../../records/model/backup_origin.ts";
 

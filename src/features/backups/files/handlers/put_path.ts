@@ -19,8 +19,8 @@ import {
   presentNode,
   writableFolders,
 } from "../core/put_checks.ts";
-import type { PathRestoreAnswer, PutAnswer, PutResult } from "../model/backup_files.ts";
-import { FILE_CALLS } from "../model/file_calls.ts";
+import type { PathRestoreAnswer, PutAnswer, PutResult } from "../backup_files.model.ts";
+import { FILE_CALLS } from "../file_calls.model.ts";
 import type { FoundPath, PathRequest } from "./find_path.ts";
 import type { StackRecord } from "../../records/model/stack_backup.ts";
 import { DATA_CALLS } from "@/src/features/volumes/jobs/data_calls.model.ts";

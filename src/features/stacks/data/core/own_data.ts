@@ -14,7 +14,7 @@ import { namesByFleet, replicaVolume } from "@/src/model/data/replica_volumes.ts
 import { commonMounts } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Volume, VolumePlace, VolumeUser } from "@/src/model/data/volume.ts";
-import type { KeptData } from "../model/kept_data.ts";
+import type { KeptData } from "../kept_data.model.ts";
 import { stackOf } from "../../records/core/stack_services.ts";
 import { isFormerFolder } from "@/src/features/volumes/inventory/former_folders.model.ts";
 import { versionInUse } from "../../versions/model/stack_lookups.ts";

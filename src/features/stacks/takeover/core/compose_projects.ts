@@ -5,7 +5,7 @@
 import { shellWord } from "@/src/base/shell_words.ts";
 import { folderOf } from "@/src/core/stack/paths.ts";
 import { type Node, nodeName } from "@/src/model/nodes/node.ts";
-import type { ComposeProject, FoundProject } from "../model/compose_projects.ts";
+import type { ComposeProject, FoundProject } from "../compose_projects.model.ts";
 
 const LIVE_STATES = ["running", "restarting", "paused"];
 

@@ -10,7 +10,7 @@ import { resumedSpec } from "@/src/model/services/stopped.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
-import type { DataForCompose, EjectPlan } from "../model/eject.ts";
+import type { DataForCompose, EjectPlan } from "../eject.model.ts";
 import type { Use } from "./eject_mounts.ts";
 import { type Leaving, refuseEject } from "./leaving_stack.ts";
 

@@ -7,7 +7,7 @@ import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { checkTakesWork } from "@/src/model/nodes/working_nodes.ts";
 import { commonMounts, dataTitle, isFolder, overlaps } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
-import type { DataForCompose } from "../model/eject.ts";
+import type { DataForCompose } from "../eject.model.ts";
 import { stackOf } from "../../records/core/stack_services.ts";
 import { isBeingRestored, reservationOf } from "@/src/core/data/jobs/reservation.ts";
 import { type Leaving, refuseEject } from "./leaving_stack.ts";

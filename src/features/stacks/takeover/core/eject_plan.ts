@@ -9,7 +9,7 @@ import { REPO_LABEL } from "@/src/model/stacks/repo_names.ts";
 import { overlaps } from "@/src/model/data/task_data.ts";
 import { keptSubnets } from "../../records/core/data_list.ts";
 import type { View } from "@/src/model/view.ts";
-import type { DataForCompose, EjectPlan } from "../model/eject.ts";
+import type { DataForCompose, EjectPlan } from "../eject.model.ts";
 import { servicesOf } from "../../records/core/stack_services.ts";
 import { lastImages } from "../../images/core/image_history.ts";
 import { currentVersion } from "../../versions/core/history.ts";

@@ -5,7 +5,7 @@ import { STACK_LABEL } from "@/src/core/stack/naming.ts";
 import { replicasOf } from "@/src/model/services/service.ts";
 import { mountsOf, pathOf, withVolumes } from "@/src/core/stack/convert/unnamed_volumes.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
-import type { EjectPlan } from "../model/eject.ts";
+import type { EjectPlan } from "../eject.model.ts";
 import { servicesOf } from "../../records/core/stack_services.ts";
 import { planEject } from "./eject_plan.ts";
 import { handBack } from "./handed_back.ts";

@@ -3,7 +3,7 @@
  * and the error that refuses it.
  */
 import { FleetError } from "@/src/base/errors.ts";
-import type { EjectRequest } from "../model/eject.ts";
+import type { EjectRequest } from "../eject.model.ts";
 import type { ShownPlan } from "../../request/request.model.ts";
 
 /** The stack that leaves fleet, and where it goes. */

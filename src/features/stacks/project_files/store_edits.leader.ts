@@ -18,11 +18,11 @@ import type { Service } from "@/src/model/services/service.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import type { Applied } from "@/src/model/view.ts";
 import type { Leader } from "@/src/roles/manager/cluster_work.ts";
-import { stackOf } from "../../records/core/stack_services.ts";
-import { switchesStandby } from "../../versions/model/stack_lookups.ts";
-import { askMounts, nodesWithMounts } from "../calls/ask_mounts.ts";
-import { fetchContent, type FetchedContent } from "../calls/fetch_content.ts";
-import { targetsOf } from "../core/stale_files.ts";
+import { stackOf } from "../records/core/stack_services.ts";
+import { switchesStandby } from "../versions/model/stack_lookups.ts";
+import { askMounts, nodesWithMounts } from "./calls/ask_mounts.ts";
+import { fetchContent, type FetchedContent } from "./calls/fetch_content.ts";
+import { targetsOf } from "./core/stale_files.ts";
 import {
   createPiece,
   hasStandby,
@@ -31,8 +31,8 @@ import {
   tasksAwaitingEdits,
   taskToFollow,
   unusedPieces,
-} from "../core/stored_edits.ts";
-import { dataOf, roomObstacle, type SeenFile, seenFiles } from "../model/seen_files.ts";
+} from "./core/stored_edits.ts";
+import { dataOf, roomObstacle, type SeenFile, seenFiles } from "./model/seen_files.ts";
 
 /** The files of an app with a standby are read this often, and all others once a minute. */
 const CHECK_MS = 10_000;

@@ -1,7 +1,7 @@
 /** What `fleet eject` sends to hand a stack back to Docker Compose, and what it gets back. */
 import { type Infer, list, map, obj, opt, str, uint } from "@/src/model/json.ts";
 import type { KeptSubnet } from "@/src/model/networks/kept_subnets.ts";
-import { DeployRequest } from "../../request/request.model.ts";
+import { DeployRequest } from "../request/request.model.ts";
 
 /** A volume or folder that the compose file spells out, as Compose mounts it. */
 const ComposeMount = obj({

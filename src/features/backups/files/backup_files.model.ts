@@ -1,6 +1,6 @@
 /** The API's answers about single files and folders in a stack's backup, and their words. */
 import { bool, type Infer, int, obj, oneOf, opt, str, uint } from "@/src/model/json.ts";
-import type { StackBackup } from "../../records/model/stack_backup.ts";
+import type { StackBackup } from "../records/model/stack_backup.ts";
 
 /** The most entries in the list of a folder. A pattern finds the others. */
 export const MAX_LISTED = 1_000;

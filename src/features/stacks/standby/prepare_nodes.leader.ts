@@ -12,10 +12,15 @@ import { sameValue } from "@/src/core/dispatcher/assignments.ts";
 import { type StandbyNode, standbyOf } from "@/src/model/stacks/standby.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import type { Leader } from "@/src/roles/manager/cluster_work.ts";
-import { MAX_SENTENCE_CHARS } from "../../versions/core/keep_version.ts";
+import { MAX_SENTENCE_CHARS } from "../versions/core/keep_version.ts";
 import { portsOf } from "@/src/model/ports/find_taken_port.ts";
-import { appsWithStandby } from "../core/standby_problems.ts";
-import { type Blockage, findBlockage, findReplacement, runningTasks } from "./blocked_nodes.ts";
+import { appsWithStandby } from "./core/standby_problems.ts";
+import {
+  type Blockage,
+  findBlockage,
+  findReplacement,
+  runningTasks,
+} from "./blocked_nodes.leader.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import { maybeStoreFromEngine } from "@/src/features/images/rescue_image.calls.ts";
 import { DATA_CALLS } from "@/src/features/volumes/jobs/data_calls.model.ts";

@@ -6,8 +6,8 @@ import { callTable, textThat, UNLIMITED } from "@/src/model/calls/node_call.ts";
 import { cleanPath } from "@/src/model/data/task_data.ts";
 import { bool, list, obj, opt, str, uint } from "@/src/model/json.ts";
 import { DataName } from "@/src/features/volumes/jobs/data_calls.model.ts";
-import { snapshot } from "../../repository/model/backup_calls.ts";
-import { FileFacts, PutResult } from "./backup_files.ts";
+import { snapshot } from "../repository/model/backup_calls.ts";
+import { FileFacts, PutResult } from "./backup_files.model.ts";
 import { access } from "@/src/features/volumes/replace/model/repository_access.ts";
 
 const inner = textThat(

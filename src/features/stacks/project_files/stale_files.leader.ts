@@ -13,14 +13,14 @@ import { contentDigest, entriesOfCopy } from "@/src/model/project_files/packed_f
 import type { Service } from "@/src/model/services/service.ts";
 import type { Applied } from "@/src/model/view.ts";
 import type { Leader } from "@/src/roles/manager/cluster_work.ts";
-import { stackOf } from "../../records/core/stack_services.ts";
-import { lastingTasks, replacedPaths, staleFile } from "../core/stale_files.ts";
-import { usedCopies, type UsedCopy } from "../core/used_copies.ts";
-import { askMounts, type MountAnswers, nodesWithMounts } from "../calls/ask_mounts.ts";
-import { currentVersions } from "../../versions/model/rollback_parts.ts";
-import type { Stack, Version } from "../../records/model/stack.ts";
-import type { StaleFile } from "../../records/model/stale_file.ts";
-import { FILE_CALLS } from "../model/file_calls.ts";
+import { stackOf } from "../records/core/stack_services.ts";
+import { lastingTasks, replacedPaths, staleFile } from "./core/stale_files.ts";
+import { usedCopies, type UsedCopy } from "./core/used_copies.ts";
+import { askMounts, type MountAnswers, nodesWithMounts } from "./calls/ask_mounts.ts";
+import { currentVersions } from "../versions/model/rollback_parts.ts";
+import type { Stack, Version } from "../records/model/stack.ts";
+import type { StaleFile } from "../records/model/stale_file.ts";
+import { FILE_CALLS } from "./model/file_calls.ts";
 
 const CHECK_MS = 20_000;
 const MAX_FILES_OF_STACK = 100;
