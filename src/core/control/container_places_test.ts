@@ -3,7 +3,9 @@ import type { Cluster } from "../../model/cluster/cluster.ts";
 import type { Node } from "../../model/nodes/node.ts";
 import { controlContext } from "@/tests/support/control_context.ts";
 import { startContainer, stopContainer } from "./container_places.ts";
-import { attachContainer, createNetwork, networkUsers, removeNetwork } from "./networks.ts";
+import { createNetwork } from "./networks.ts";
+import { networkUsers, removeNetwork } from "./network_removal.ts";
+import { attachContainer } from "./network_attachments.ts";
 
 function world(address?: string) {
   const context = controlContext();

@@ -11,7 +11,7 @@ import type { ServiceSpec } from "../../model/services/service_spec.ts";
 import type { View } from "../../model/view.ts";
 import { AddressPool } from "../allocator/address_pool.ts";
 import { fixedAddresses, holderOf } from "../allocator/fixed_addresses.ts";
-import { isGoing } from "./networks.ts";
+import { isGoing } from "./network_removal.ts";
 import { checkLanPolicy } from "./node_networks.ts";
 import { eachPort } from "../../model/ports/port_ranges.ts";
 

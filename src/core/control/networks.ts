@@ -1,6 +1,5 @@
-import { isIP } from "../../base/addresses.ts";
+/** Creates and finds the cluster's networks, and rotates the keys of the encrypted ones. */
 import { FleetError } from "../../base/errors.ts";
-import { timeText } from "../../model/meta.ts";
 import { checkName } from "../../model/names.ts";
 import {
   isEncrypted,
@@ -11,30 +10,18 @@ import {
   subnetOf,
 } from "../../model/networks/network.ts";
 import { isAwaited, nodeName } from "../../model/nodes/node.ts";
-import {
-  ingressNetwork,
-  meshedServices,
-  servicesOnNetwork,
-  tasksOnNetwork,
-} from "../../model/relations.ts";
-import { compareStates, isTerminal } from "../../model/tasks/task_state.ts";
-import { type Task, taskName } from "../../model/tasks/task.ts";
-import { clusterOf, type View } from "../../model/view.ts";
-import { AddressPool } from "../allocator/address_pool.ts";
+import { ingressNetwork } from "../../model/relations.ts";
+import type { View } from "../../model/view.ts";
 import { canYield } from "../../model/networks/kept_subnets.ts";
 import { chooseSubnet, chooseVni, hiddenBy } from "../allocator/subnets.ts";
-import { idlePlaces } from "./container_places.ts";
 import type { ControlContext } from "./context.ts";
 import { MIN_ROTATION_MS, rotateNetworkKeys } from "../pki/network_keys.ts";
 import { removedNetwork } from "../../model/networks/former_addresses.ts";
-import { find, findCluster } from "./lookup.ts";
+import { findCluster } from "./lookup.ts";
 import type { ControlArgs, ControlResult } from "./methods.ts";
 import { isNodeNetwork } from "../../model/networks/node_networks.ts";
-import { holderOf } from "../allocator/fixed_addresses.ts";
 import { keepOrChooseSubnets } from "../allocator/kept_subnets.ts";
 import { nodeNetworkSubnets, withNode } from "./node_networks.ts";
-import { renumberCommand } from "../../model/networks/renumbering.ts";
-import { checkStackNotHeld } from "../../model/stacks/stack_hold.ts";
 
 /** The label that marks the engine's predefined networks. Services may use these networks. */
 export const PREDEFINED_LABEL = "com.docker.swarm.predefined";
@@ -47,22 +34,6 @@ const INGRESS = "ingress";
 /** Every IPv4 host must accept packets of this size (RFC 791). */
 const MIN_MTU = 576;
 const MAX_MTU = 65_485;
-/** The maximum number of names for one container on one network. */
-const MAX_ALIASES = 64;
-/**
- * The maximum number of custom name servers for a container. The limit is generous: resolvers only
- * use the first three.
- */
-const MAX_NAMESERVERS = 16;
-/** The most standalone containers that one node may attach to cluster networks. */
-const MAX_ATTACHMENTS = 4_096;
-/**
- * How many removed networks are remembered, so that new networks do not immediately reuse their
- * VXLAN ids (VNIs) and subnets.
- */
-const MAX_REMEMBERED = 32;
-/** The maximum number of services and containers listed in a "network is in use" error. */
-const MAX_NAMED = 5;
 /** The most subnets that a joining node compares with its routes. */
 const MAX_TOLD = 500;
 
@@ -224,211 +195,6 @@ export function rotateNetworkKeysNow({ tx, nowMs, randomBytes }: ControlContext)
   }
   const NetworkKeys = rotateNetworkKeys(keys, { nowMs, randomBytes });
   tx.update("cluster", { ...cluster, NetworkKeys });
-  return null;
-}
-
-export function removeNetwork(
-  { tx }: Pick<ControlContext, "tx">,
-  args: ControlArgs<"network.remove">,
-): null {
-  const network = find(tx, "network", args.id);
-  checkStackNotHeld(tx, network.Spec);
-  if (isPredefined(network)) {
-    throw new FleetError(
-      "forbidden",
-      `${network.Spec.Name} is a pre-defined network and cannot be removed`,
-    );
-  }
-  const users = networkUsers(tx, network.ID);
-  if (network.Spec.Ingress) users.push(...publishers(tx));
-  if (users.length > 0) {
-    const more = users.length > MAX_NAMED ? ` and ${users.length - MAX_NAMED} more` : "";
-    throw new FleetError(
-      "invalid",
-      `network ${network.Spec.Name} is in use by ${users.slice(0, MAX_NAMED).join(", ")}${more}${
-        network.Spec.Ingress ? `; ${renumberCommand(network.Spec.Name)} changes its subnet` : ""
-      }`,
-    );
-  }
-  remember(tx, network, network.Spec.Name);
-  // As in Docker, stopped containers do not block the network's removal. A later attempt to start
-  // such a container is refused.
-  for (const taskId of idlePlaces(tx, network)) tx.remove("task", taskId);
-  tx.remove("network", network.ID);
-  return null;
-}
-
-/**
- * Records a removed network's VXLAN id (VNI) and subnet. New networks must not reuse either while a
- * node may still have the removed network's devices.
- * @param Name if given, the next network of this name gets the subnet
- */
-export function remember(tx: ControlContext["tx"], network: Network, Name?: string): void {
-  const cluster = clusterOf(tx);
-  const Subnet = subnetOf(network);
-  if (!cluster || network.VNI === undefined || Subnet === "") return;
-  const { VNI, Former = [] } = network;
-  // One app that goes down again and again must not push the others out.
-  const others = (cluster.RemovedNetworks ?? []).filter((other) =>
-    Name === undefined || other.Name !== Name || other.Subnet !== Subnet || other.VNI > VNI
-  );
-  const removed = Name === undefined ? { VNI, Subnet } : { VNI, Subnet, Name, Former };
-  const RemovedNetworks = [...others, removed].slice(-MAX_REMEMBERED);
-  tx.update("cluster", { ...cluster, RemovedNetworks });
-}
-
-function publishers(view: View): string[] {
-  return [...meshedServices(view)].map(({ ID, Spec }) => `service ${Spec.Name ?? ID}`).sort();
-}
-
-/** Lists what is using a network, sorted: services first, then other tasks and containers. */
-export function networkUsers(view: View, networkId: string): string[] {
-  const services = new Set<string>();
-  for (const service of servicesOnNetwork(view, networkId)) {
-    if (service.Spec.TaskTemplate?.Networks?.some((network) => network.Target === networkId)) {
-      services.add(`service ${service.Spec.Name ?? service.ID}`);
-    }
-  }
-  const others = new Set<string>();
-  for (const task of tasksOnNetwork(view, networkId)) {
-    if (isTerminal(task.Status.State) || isGoing(view, task)) continue;
-    if (task.Spec.NetworkAttachmentSpec?.Idle) continue;
-    const name = `service ${task.ServiceAnnotations?.Name ?? ""}`;
-    if (services.has(name)) continue;
-    if (task.ServiceID !== undefined) {
-      others.add(`task ${taskName(task)}`);
-      continue;
-    }
-    const node = view.get("node", task.NodeID ?? "");
-    others.add(`container ${task.Name ?? task.ID} on ${node ? nodeName(node) : task.NodeID}`);
-  }
-  return [...[...services].sort(), ...[...others].sort()];
-}
-
-/**
- * Whether a task is stopping. A stopping task does not block the removal of its network. The
- * removal cuts the task off from other nodes, but the engine's local network remains until the
- * container is gone.
- */
-export function isGoing(view: View, { DesiredState, ServiceID }: Task): boolean {
-  return compareStates(DesiredState, "complete") > 0 ||
-    (ServiceID !== undefined && view.get("service", ServiceID) === undefined);
-}
-
-/**
- * Attaches a standalone container to an attachable network. The attachment is stored as a task on
- * the container's node. That task ends when the container is gone.
- */
-export function attachContainer(
-  { tx, newId, nowMs }: ControlContext,
-  args: ControlArgs<"network.attach">,
-): ControlResult<"network.attach"> {
-  const network = find(tx, "network", args.networkId);
-  if (!isOverlay(network) || !network.Spec.Attachable) {
-    throw new FleetError(
-      "forbidden",
-      `Could not attach to network ${network.Spec.Name}: rpc error: code = PermissionDenied desc = network ${network.Spec.Name} not manually attachable`,
-    );
-  }
-  if (!tx.get("node", args.nodeId)) {
-    throw new FleetError("not-found", `node ${args.nodeId} not found`);
-  }
-  if (network.Next) {
-    throw new FleetError(
-      "conflict",
-      `network ${network.Spec.Name} is getting another subnet: try again when its tasks have stopped`,
-    );
-  }
-  checkAttachment(tx, args);
-  const address = args.address === undefined ? undefined : requested(tx, network, args.address);
-  const taskId = newId();
-  tx.create("task", {
-    ID: taskId,
-    ...(args.name ? { Name: args.name } : {}),
-    Spec: {
-      NetworkAttachmentSpec: {
-        ...(args.containerId === undefined ? {} : { ContainerID: args.containerId }),
-        ...(args.nameservers?.length ? { Nameservers: args.nameservers } : {}),
-        ...(address === undefined ? {} : { Fixed: true }),
-      },
-      Runtime: "attachment",
-    },
-    NodeID: args.nodeId,
-    Status: { State: "new", Timestamp: timeText(nowMs), Message: "created" },
-    DesiredState: "running",
-    NetworksAttachments: [{
-      NetworkID: network.ID,
-      Name: network.Spec.Name ?? "",
-      ...(args.aliases.length > 0 ? { Aliases: args.aliases } : {}),
-      ...(address === undefined ? {} : { Addresses: [address] }),
-    }],
-  });
-  return { taskId };
-}
-
-/**
- * Validates a node's request to attach a container. The names in the request must be checked
- * because they are passed on to other nodes.
- * @throws FleetError invalid for bad names or name servers, unavailable if the node has too many
- * attached containers
- */
-function checkAttachment(view: View, args: ControlArgs<"network.attach">): void {
-  const words = [...args.aliases, args.name ?? "", args.containerId ?? ""];
-  if (words.length > MAX_ALIASES || words.some((word) => !/^[\x21-\x7e]{0,255}$/.test(word))) {
-    throw new FleetError(
-      "invalid",
-      `a container has at most ${MAX_ALIASES} names of at most 255 plain characters on a network`,
-    );
-  }
-  const { nameservers = [] } = args;
-  if (nameservers.length > MAX_NAMESERVERS || nameservers.some((server) => !isIP(server))) {
-    throw new FleetError(
-      "invalid",
-      `a container has at most ${MAX_NAMESERVERS} name servers, each an IP address`,
-    );
-  }
-  let attachments = 0;
-  for (const task of view.tasksOfNode(args.nodeId)) {
-    if (task.Spec.NetworkAttachmentSpec && !isTerminal(task.Status.State)) attachments++;
-  }
-  if (attachments < MAX_ATTACHMENTS) return;
-  throw new FleetError(
-    "unavailable",
-    `node ${args.nodeId} has ${MAX_ATTACHMENTS} containers on networks of the cluster, which is the limit`,
-  );
-}
-
-/**
- * Checks an address that the user asked for and adds the prefix length.
- * @throws FleetError invalid if the address is outside the subnet, forbidden if it is in use
- */
-function requested(view: View, network: Network, address: string): string {
-  const config = network.IPAMOptions?.Config?.[0];
-  const pool = new AddressPool(config ?? {});
-  if (!pool.isFree(address)) {
-    throw new FleetError(
-      "invalid",
-      `${address} is not a host address of network ${network.Spec.Name} (${config?.Subnet})`,
-    );
-  }
-  const holder = holderOf(view, network, address);
-  if (holder) {
-    throw new FleetError("forbidden", `Address already in use: ${address} is ${holder}'s`);
-  }
-  return `${address}/${pool.length}`;
-}
-
-/**
- * Ends a container's attachment. Only the container's own node may do this; an attachment that is
- * already gone is ignored.
- */
-export function detachContainer({ tx }: ControlContext, args: ControlArgs<"network.detach">): null {
-  const task = tx.get("task", args.taskId);
-  if (!task?.Spec.NetworkAttachmentSpec) return null;
-  if (task.NodeID !== args.nodeId) {
-    throw new FleetError("forbidden", `attachment ${task.ID} is another node's`);
-  }
-  tx.remove("task", task.ID);
   return null;
 }
 

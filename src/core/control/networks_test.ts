@@ -4,13 +4,9 @@ import type { Cluster } from "../../model/cluster/cluster.ts";
 import type { Node } from "../../model/nodes/node.ts";
 import { CONTROL_NOW, controlContext } from "@/tests/support/control_context.ts";
 import { SubnetOnNode } from "../allocator/subnets.ts";
-import {
-  attachContainer,
-  createNetwork,
-  removeNetwork,
-  rotateNetworkKeysNow,
-  withoutSubnets,
-} from "./networks.ts";
+import { createNetwork, rotateNetworkKeysNow, withoutSubnets } from "./networks.ts";
+import { removeNetwork } from "./network_removal.ts";
+import { attachContainer } from "./network_attachments.ts";
 
 function world(cluster: Partial<Cluster> = {}) {
   const context = controlContext();

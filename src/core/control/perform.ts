@@ -5,13 +5,9 @@ import { createFileObject, removeFileObject, updateFileObject } from "./file_obj
 import { rotateFileObject } from "./file_versions.ts";
 import { cancelJob } from "./jobs.ts";
 import type { ControlArgs, ControlMethod, ControlResult, KernelMethods } from "./methods.ts";
-import {
-  attachContainer,
-  createNetwork,
-  detachContainer,
-  removeNetwork,
-  rotateNetworkKeysNow,
-} from "./networks.ts";
+import { createNetwork, rotateNetworkKeysNow } from "./networks.ts";
+import { removeNetwork } from "./network_removal.ts";
+import { attachContainer, detachContainer } from "./network_attachments.ts";
 import { removeNode, updateNode } from "./nodes.ts";
 import { updatePolicy } from "./policy.ts";
 import { requestRebalance } from "./rebalance.ts";

@@ -31,7 +31,7 @@ import type { ControlContext } from "./context.ts";
 import { find } from "./lookup.ts";
 import type { ControlArgs } from "./methods.ts";
 import { outsideSubnets } from "./network_settings.ts";
-import { isGoing, remember } from "./networks.ts";
+import { isGoing, remember } from "./network_removal.ts";
 import { isUp } from "../../model/tasks/task_restarts.ts";
 
 /** A chosen subnet has room for this many times the addresses that the network needs now. */

@@ -1,18 +1,11 @@
 import { parseHostPort } from "../../base/addresses.ts";
-import { sleep } from "../../base/clock.ts";
 import { FleetError, kindOf, messageOf } from "../../base/errors.ts";
 import type { Group } from "../../base/group.ts";
 import { newId } from "../../base/ids.ts";
 import type { Meter } from "../../base/meter.ts";
 import type { Random } from "../../base/random.ts";
-import { Semaphore } from "../../base/semaphore.ts";
 import { ensureIngress } from "../../core/control/networks.ts";
 import { answerToStop, recordNodeStop } from "../../core/control/announced_stops.ts";
-import {
-  powerCuts,
-  stopsAfterOutage,
-  storeFinding,
-} from "../../core/data/failover/planned_stops.ts";
 import type { NodeStop } from "../../model/data/planned_stop.ts";
 import { findReach } from "../../core/dispatcher/reach.ts";
 import { type Now, Sessions } from "../../core/dispatcher/sessions.ts";
@@ -25,7 +18,7 @@ import type { FromAgent } from "../../model/calls/session.ts";
 import { isAwaited } from "../../model/nodes/node.ts";
 import { compareStates } from "../../model/tasks/task_state.ts";
 import { REJECTED_BY_ENFORCER, type Task } from "../../model/tasks/task.ts";
-import type { Applied, Change, View } from "../../model/view.ts";
+import type { Applied } from "../../model/view.ts";
 import { networksOfTask } from "../../model/relations.ts";
 import type { BulkStream } from "../bulk_streams.ts";
 import { LeaderExchanges } from "../exchange/leader.ts";
@@ -33,18 +26,15 @@ import { AgentSession, commonSettings, type SessionOptions } from "./agent_sessi
 import { Drains } from "./drains.ts";
 import { LostAgents, type MachineAnswers } from "./lost_agents.ts";
 import type { LeaderWork } from "./leader_work.ts";
-import { isLostRace } from "./control_loop.ts";
 import { inParts } from "./in_parts.ts";
 import { NewerNodes, type NewerNodesOptions } from "./newer_nodes.ts";
 import { withDifferences } from "../../core/dispatcher/newer_state.ts";
 import type { Writer } from "./writer.ts";
 import { assignedTables, type Part } from "../../core/dispatcher/assignments.ts";
 import { SlowBoots } from "./slow_boots.ts";
+import { DispatcherWrites, MAX_CHANGES } from "./dispatcher_writes.ts";
+import { SessionDeadlines } from "./session_deadlines.ts";
 
-/** Maximum number of changes in one transaction; the same as in SwarmKit. */
-const MAX_CHANGES = 200;
-/** Maximum number of the dispatcher's writes in the writer's queue. They fill two log entries. */
-const MAX_WRITES = 800;
 /**
  * New sessions are refused while this many further writes wait for their turn. An agent repeats an
  * unanswered hello in a new session, so a slow leader would otherwise collect hellos without limit.
@@ -52,19 +42,6 @@ const MAX_WRITES = 800;
 const MAX_WAITING_WRITES = 10_000;
 /** How long changes to assignments are batched before they are sent to the nodes. */
 const ASSIGNMENT_DELAY_MS = 5;
-/**
- * After checking all session deadlines, the loop sleeps four times as long as the check took.
- * A check runs whenever a session ends or a machine is probed. With 10,000 nodes, each check takes
- * milliseconds, so without the pause the checks could keep the leader busy.
- */
-const REST_PER_LOOK = 4;
-/**
- * Upper limit for the extra pause between two checks of the session deadlines (see
- * {@link REST_PER_LOOK}). The limit must stay well below a second: a check that runs a second late
- * is treated as a stall of the leader, and all deadlines are then extended.
- */
-const MAX_REST_MS = 250;
-
 type Heartbeat = Extract<FromAgent, { type: "heartbeat" }>;
 export type HeartbeatListener = (nodeId: string, heartbeat: Heartbeat) => void;
 
@@ -99,19 +76,13 @@ export class DispatcherServer implements LeaderWork {
   readonly #connected = new Map<string, AgentSession>();
   /** The sessions with changed assignments. One timer serves them all. */
   readonly #outdated = new Set<AgentSession>();
-  /**
-   * Limits the number of writes that the agents' sessions have in the writer's queue. After a
-   * change of leader, all sessions write at once. Without the limit, they would fill the queue, and
-   * the writer would refuse the writes of users and control loops. A session has at most one write
-   * that waits for a turn, and no new session is admitted while too many wait.
-   */
-  readonly #writeLimit = new Semaphore(MAX_WRITES);
   readonly #drains = new Drains((taskId, owner) => this.#connected.get(owner)?.drained(taskId));
   readonly #lost: LostAgents;
   readonly #newer: NewerNodes;
   /** The open sessions that have a hold. */
   readonly #held = new Set<AgentSession>();
-  #lookAtDeadlines: () => void = () => {};
+  readonly #writes: DispatcherWrites;
+  readonly #deadlines: SessionDeadlines;
   /** The settings that all sessions have in common, as they were last sent to every node. */
   #toldAll = "";
   readonly #slowBoots: SlowBoots;
@@ -127,14 +98,22 @@ export class DispatcherServer implements LeaderWork {
       machineAnswers: options.machineAnswers,
       clock: options.clock,
       now: () => this.#now(),
-      onAnswer: () => this.#lookAtDeadlines(),
+      onAnswer: () => this.#deadlines.wake(),
     });
+    this.#writes = new DispatcherWrites(options.writer, this.#sessions, () => this.#group?.signal);
+    this.#deadlines = new SessionDeadlines({
+      ...options,
+      sessions: this.#sessions,
+      writes: this.#writes,
+      lost: this.#lost,
+      now: () => this.#now(),
+    }, this.#slowBoots);
   }
 
   /** Starts the loops; call it once. */
   start(group: Group): void {
     this.#group = group;
-    group.go("session deadlines", (signal) => this.#watchDeadlines(signal));
+    group.go("session deadlines", (signal) => this.#deadlines.watch(group, signal));
     const unsubscribe = this.#options.store.onApply(
       (changes) => this.#onApply(changes),
       assignedTables(this.#options.store),
@@ -194,7 +173,7 @@ export class DispatcherServer implements LeaderWork {
       this.#held.delete(session);
       if (this.#connected.get(nodeId) === session) this.#connected.delete(nodeId);
       if (this.#sessions.closed(nodeId, session.id, this.#now())) {
-        this.#lookAtDeadlines();
+        this.#deadlines.wake();
         const node = this.#options.store.get("node", nodeId);
         if (node) this.#group?.go("lost agent", (signal) => this.#lost.ask(node, addr, signal));
       }
@@ -243,12 +222,12 @@ export class DispatcherServer implements LeaderWork {
         }
         if (session.open) {
           const description = withDifferences(message.description, session.hold?.differences);
-          await this.#commit((view) =>
+          await this.#writes.commit((view) =>
             this.#sessions.describe(view, session.nodeId, description, addr)
           );
           return;
         }
-        if (this.#writeLimit.waiting >= (this.#options.maxWaitingWrites ?? MAX_WAITING_WRITES)) {
+        if (this.#writes.waiting >= (this.#options.maxWaitingWrites ?? MAX_WAITING_WRITES)) {
           throw new FleetError("unavailable", "the leader is busy; try again later");
         }
         if (!this.#sessions.admit(session.nodeId, this.#now())) {
@@ -263,7 +242,7 @@ export class DispatcherServer implements LeaderWork {
         const hello = { nodeId: session.nodeId, sessionId: session.id, description, addr };
         const founder = store.count("node") === 1 &&
           store.get("node", session.nodeId)?.Description === undefined;
-        await this.#commit((view) => [
+        await this.#writes.commit((view) => [
           ...keepTasks(view, session.nodeId),
           ...this.#sessions.open(view, hello, this.#now()),
         ]);
@@ -306,7 +285,7 @@ export class DispatcherServer implements LeaderWork {
           message.updates,
           MAX_CHANGES,
           (part) =>
-            this.#commit((view) =>
+            this.#writes.commit((view) =>
               applyStatusUpdates(
                 view,
                 session.nodeId,
@@ -328,11 +307,9 @@ export class DispatcherServer implements LeaderWork {
 
   /** Stores the stop that a node announces. A message without one ends it. */
   async #recordStop(nodeId: string, stop: NodeStop | undefined): Promise<void> {
-    const { store, writer, clock } = this.#options;
+    const { store, clock } = this.#options;
     if (store.get("node", nodeId)?.Stopping === stop) return;
-    await this.#writeLimit.run(() =>
-      writer.write((tx) => recordNodeStop(tx, nodeId, stop, clock.now()), this.#group?.signal)
-    );
+    await this.#writes.write((tx) => recordNodeStop(tx, nodeId, stop, clock.now()));
   }
 
   /** The next hello of a node decides anew whether it gets assignments. */
@@ -355,19 +332,6 @@ export class DispatcherServer implements LeaderWork {
     }
   }
 
-  /**
-   * Commits the changes that `decide` returns. `decide` sees the newest state, including writes
-   * that are not committed yet. If it saw only committed writes, it could miss a change that an
-   * uncommitted write makes necessary.
-   */
-  #commit(decide: (view: View) => readonly Change[]): Promise<void> {
-    return this.#writeLimit.run(() =>
-      this.#options.writer.write((tx) => {
-        for (const change of decide(tx)) tx.perform(change);
-      }, this.#group?.signal)
-    );
-  }
-
   /** Plans to send changed assignments to a node. `part` is as in `AgentSession.noteChange`. */
   #reassign(nodeId: string, part?: Part): void {
     const session = this.#connected.get(nodeId);
@@ -383,74 +347,6 @@ export class DispatcherServer implements LeaderWork {
       });
     }
     this.#outdated.add(session);
-  }
-
-  /**
-   * After an outage, keeps the data of missing nodes from failing over, because they may have shut
-   * down unheard. If all other nodes have lost their power, these only get the time to boot.
-   */
-  async #recordOutage(signal: AbortSignal): Promise<void> {
-    const { store, followsOutage } = this.#options;
-    while (followsOutage && await this.#commitSome(stopsAfterOutage(store), signal));
-    for (const [nodeId, powerCut] of powerCuts(store)) {
-      const node = store.get("node", nodeId);
-      if (!node) continue;
-      this.#group?.go("slow boot", async (inner) => {
-        for await (const finding of this.#slowBoots.findings(node, powerCut, inner)) {
-          while (await this.#commitSome(storeFinding(store, nodeId, finding), inner));
-        }
-      });
-    }
-  }
-
-  async #watchDeadlines(signal: AbortSignal): Promise<void> {
-    const { store, clock } = this.#options;
-    signal.addEventListener("abort", () => this.#lookAtDeadlines(), { once: true });
-    while (await this.#commitSome(this.#sessions.takeOver(store, this.#now()), signal));
-    // From here on, a node is ready only if this leader has heard it.
-    await this.#recordOutage(signal);
-    this.#group?.go("missing agents", (inner) => this.#lost.askMissing(store, inner));
-    for (;;) {
-      signal.throwIfAborted();
-      const beganMs = clock.monotonic();
-      const { changes, wakeInMs } = this.#sessions.expire(store, this.#now());
-      const restMs = Math.min(MAX_REST_MS, REST_PER_LOOK * (clock.monotonic() - beganMs));
-      if (changes.length > 0) {
-        this.#options.meter?.add("dispatcher_heartbeats_missed_total", {}, changes.length);
-      }
-      if (await this.#commitSome(changes, signal)) continue;
-      await new Promise<void>((resolve) => {
-        const cancel = wakeInMs === undefined
-          ? () => {}
-          : clock.after(Math.max(1, wakeInMs), resolve);
-        this.#lookAtDeadlines = () => {
-          cancel();
-          resolve();
-        };
-      });
-      if (restMs >= 1) await sleep(clock, restMs, signal);
-    }
-  }
-
-  /**
-   * Commits up to `MAX_CHANGES` of the changes. Returns false if `changes` is empty. Otherwise
-   * returns true, and the caller must recompute the remaining changes.
-   */
-  async #commitSome(changes: readonly Change[], signal: AbortSignal): Promise<boolean> {
-    if (changes.length === 0) return false;
-    const some = changes.slice(0, MAX_CHANGES);
-    try {
-      await inParts(
-        some,
-        MAX_CHANGES,
-        // Skip nodes that have reconnected in the meantime.
-        (part) => this.#commit(() => part.filter((change) => !this.#sessions.isBack(change))),
-      );
-    } catch (error) {
-      signal.throwIfAborted();
-      if (!isLostRace(error)) throw error;
-    }
-    return true;
   }
 
   #now(): Now {
@@ -491,7 +387,7 @@ export class DispatcherServer implements LeaderWork {
       else if (table === "node") {
         members = true;
         nodes.add(object.ID);
-        if (previous && previous.Status.State !== object.Status.State) this.#lookAtDeadlines();
+        if (previous && previous.Status.State !== object.Status.State) this.#deadlines.wake();
         if (op === "remove" || object.Status.State === "down") this.#drains.gone(object.ID);
         if (op === "remove") this.#newer.forget(object.ID);
       }

@@ -1,7 +1,7 @@
 import { decodeChanges, decodeSnapshot, encodeSnapshot } from "../../core/store/codec.ts";
 import { MemoryStore } from "../../core/store/memory_store.ts";
 import { Transaction } from "../../core/store/transaction.ts";
-import type { RaftLog } from "./raft_runner.ts";
+import type { RaftLog } from "./raft_ports.ts";
 
 const ALL = Number.MAX_SAFE_INTEGER;
 

@@ -4,7 +4,7 @@ import { MemoryStore } from "../../core/store/memory_store.ts";
 import { Transaction } from "../../core/store/transaction.ts";
 import { TestCluster } from "@/tests/support/test_cluster.ts";
 import { dropOtherManagers, forceNewCluster } from "./force_new_cluster.ts";
-import type { RaftLog } from "./raft_runner.ts";
+import type { RaftLog } from "./raft_ports.ts";
 import { decodeSnapshot, encodeChanges, encodeSnapshot } from "@/tests/support/codec.ts";
 import { FEATURES } from "../../wiring/features.ts";
 

@@ -1,91 +1,53 @@
-import { sleep, untilBeat } from "../../base/clock.ts";
-import { FleetError, messageOf } from "../../base/errors.ts";
+import { sleep } from "../../base/clock.ts";
+import { FleetError } from "../../base/errors.ts";
 import type { Group } from "../../base/group.ts";
 import { newId } from "../../base/ids.ts";
-import type { Random } from "../../base/random.ts";
 import { bootstrap, type Foundation } from "../../core/control/bootstrap.ts";
 import type { ControlContext } from "../../core/control/context.ts";
-import type { Message } from "../../core/raft/message.ts";
 import { RaftNode } from "../../core/raft/node.ts";
 import type { ConfState } from "../../core/raft/types.ts";
 import { encodeSnapshot } from "../../core/store/codec.ts";
 import { MemoryStore } from "../../core/store/memory_store.ts";
 import type { Transaction } from "../../core/store/transaction.ts";
 import { CLUSTER_DEFAULTS } from "../../model/cluster/cluster.ts";
-import type * as link from "../../model/cluster/raft_link.ts";
-import type { RpcDialer } from "../../model/calls/rpc.ts";
 import { clusterOf, type View } from "../../model/view.ts";
-import type { Trust } from "../node/ports.ts";
 import { ControlCalls } from "./control_calls.ts";
 import type { ExternalCa } from "./external_ca.ts";
 import { GroupAsker, type GroupView, MEMBERS_ROUTE } from "./group_view.ts";
 import { Lead } from "./lead.ts";
 import { LeaderCalls, notLeader } from "./leader_calls.ts";
 import type { LeaderWork } from "./leader_work.ts";
-import { MemberMemory, type MemoryRecordStorage } from "./member_memory.ts";
+import { lostAcknowledgedEntries, MemberMemory } from "./member_memory.ts";
 import { MemberDoor } from "./member_door.ts";
 import { OlderMembers } from "./older_members.ts";
 import { Outages } from "./outages.ts";
-import { type Address, type Member, Membership, type MembershipOptions } from "./membership.ts";
-import { lostAcknowledgedEntries, type RaftLog, RaftRunner } from "./raft_runner.ts";
+import { type Address, type Member, Membership } from "./membership.ts";
+import { RaftRunner } from "./raft_runner.ts";
+import type { RaftLog } from "./raft_ports.ts";
 import { runRoleManager } from "./role_manager.ts";
 import { StoreMachine } from "./store_machine.ts";
 import { type ContextExtras, WriteContext } from "./write_context.ts";
 import { Writer } from "./writer.ts";
-import type { MeasuredRuntime } from "../runtime.ts";
-import { ClusterClock, type MachineClocks } from "./cluster_clock.ts";
-import { withOwnStatuses } from "../../core/store/own_statuses.ts";
+import { ClusterClock } from "./cluster_clock.ts";
 import type { TaskStatus } from "../../model/tasks/task.ts";
 import { migrateStore } from "./migrate_store.ts";
+import { readStore } from "./read_store.ts";
+import { CatchUp } from "./catch_up.ts";
+import { MemorySaver } from "./memory_saver.ts";
+import type { ManagerParts, ManagerTransport, RaftInbox } from "./manager_parts.ts";
 
-export type RaftInbox = link.RaftInbox<Message>;
-export type ManagerTransport = link.RaftTransport<Message>;
-
-export interface ManagerOptions
-  extends
-    MeasuredRuntime,
-    MachineClocks,
-    Pick<MembershipOptions, "nodeId" | "addr" | "tickMs" | "knownManagers" | "joinedIndex"> {
-  readonly log: RaftLog & MemoryRecordStorage;
-  readonly openTransport: (inbox: RaftInbox, run: link.Run) => ManagerTransport;
-  readonly dialer: RpcDialer;
-  readonly trust: Trust;
-  readonly external: ExternalCa;
-  readonly random: Random;
-  readonly defer: (fn: () => void) => void;
-  readonly features: View["features"];
+export interface ManagerOptions extends ManagerParts {
   /**
    * Starts the work that only the leader does, such as the control loops. If any loop fails, all
    * loops are stopped. The loop that promotes and demotes nodes (`runRoleManager`) is started
    * separately.
    */
   readonly startLeaderWork: (manager: Manager, group: Group) => LeaderWork;
-  /**
-   * Receives the ids of all nodes that the cluster has blocked (`BlockedNodes`). It is called at
-   * startup, and again whenever the cluster object changes.
-   */
-  readonly onBlocked: (nodeIds: readonly string[]) => void;
-  /** Called when this manager cannot continue; the error says why. */
-  readonly onFailure: (error: unknown) => void;
-  /** Called when this node was removed from the consensus group. */
-  readonly onRemoved: () => void;
-  /** Called when this manager learns of a new leader, which can be itself. */
-  readonly onElected?: (nodeId: string) => void;
 }
 
-/** How long a read waits for a majority before it is answered from this node's own state. */
-const READ_TIMEOUT_MS = 2_000;
 const REACH_TIMEOUT_MS = 4_000;
-/**
- * A new leader runs a read barrier before it starts work. If the barrier fails, the leader tries
- * again after this delay.
- */
-const FIRST_READ_RETRY_MS = 100;
 /** Pause between two parts of a snapshot. Snapshots are not urgent, so writes get priority. */
 const SNAPSHOT_PAUSE_MS = 10;
-/** How often this manager saves what raft knows about the other members' logs. */
-const MEMORY_PERIOD_MS = 5_000;
-
 /**
  * One member of the consensus group, with its copy of the store. The leader also does the work for
  * the whole cluster, such as control loops.
@@ -100,17 +62,15 @@ export class Manager {
   readonly #transport: ManagerTransport;
   readonly #leaderCalls: LeaderCalls;
   readonly #memory: MemberMemory;
-  #cancelMemory: () => void = () => {};
+  readonly #saver: MemorySaver;
   readonly #lead: Lead;
   readonly #membership: Membership;
   readonly #outages: Outages;
   readonly #older: OlderMembers;
   readonly #door: MemberDoor;
   readonly #group: GroupAsker;
+  readonly #catchUp: CatchUp;
   #stopped = false;
-  /** Resolves once the store of a new leader has all entries of earlier terms. */
-  #ready: Promise<void> = Promise.resolve();
-  #isReady = true;
 
   constructor(options: ManagerOptions) {
     this.#options = options;
@@ -135,6 +95,7 @@ export class Manager {
     );
     const { log, joinedIndex } = options;
     this.#memory = new MemberMemory(log, { joinedIndex, name: newId(options.random) });
+    this.#saver = new MemorySaver(this.#memory, options);
     if (this.#memory.confirmed > log.lastIndex()) {
       throw lostAcknowledgedEntries(this.#memory.confirmed, log.lastIndex());
     }
@@ -156,6 +117,12 @@ export class Manager {
       leading: () => this.runner.leading && !this.#stopped,
       start: (group) => this.#startLeaderWork(group),
       handOver: () => this.#handOver(),
+    });
+    this.#catchUp = new CatchUp({
+      clock: options.clock,
+      runner: this.runner,
+      isStopped: () => this.#stopped,
+      onReady: () => this.#lead.begin(),
     });
     this.#group = new GroupAsker({
       clock: options.clock,
@@ -231,7 +198,7 @@ export class Manager {
           if (leader !== "") options.onElected?.(leader);
         },
         onMembers: (conf) => this.#onMembers(conf),
-        onRegression: (index) => this.#keepQuietly(() => this.#memory.noteOwnConfirmed(index)),
+        onRegression: (index) => this.#saver.saveOwnConfirmed(index),
         onFailure: (error) => options.onFailure(error),
       },
     });
@@ -252,7 +219,7 @@ export class Manager {
     this.#updatePeers();
     this.#announceBlocked();
     this.runner.start();
-    this.#noteMemory();
+    this.#saver.start(this.runner.node, () => this.#membership.conf);
     const { voters } = this.#membership.conf;
     if (voters.length === 1 && voters[0] === this.#options.nodeId) this.runner.campaign();
   }
@@ -276,7 +243,7 @@ export class Manager {
   async stop(): Promise<void> {
     if (this.#stopped) return;
     this.#stopped = true;
-    this.#cancelMemory();
+    this.#saver.stop();
     this.runner.stop();
     await this.#lead.end();
     this.#leaderCalls.close();
@@ -288,32 +255,6 @@ export class Manager {
     if (this.#stopped) return;
     this.runner.stop();
     this.#options.onFailure(error);
-  }
-
-  /**
-   * Regularly saves what raft knows of the other members' logs. After a restart, this manager can
-   * then still recognise members with outdated data.
-   */
-  #noteMemory(): void {
-    const { clock } = this.#options;
-    this.#cancelMemory = clock.after(untilBeat(clock, MEMORY_PERIOD_MS), () => {
-      this.#keepQuietly(() =>
-        this.#memory.note(this.runner.node.remembered(), this.#membership.conf)
-      );
-      if (!this.#stopped) this.#noteMemory();
-    });
-  }
-
-  /**
-   * Runs the `keep` callback, which saves the log indexes that members have confirmed. Errors such
-   * as a full disk are only logged, because this manager can work without the saved indexes.
-   */
-  #keepQuietly(keep: () => void): void {
-    try {
-      keep();
-    } catch (error) {
-      this.#options.logger.log("debug", `not kept: ${messageOf(error)}`);
-    }
   }
 
   /** The leader's work; undefined while this manager does not lead. */
@@ -392,39 +333,12 @@ export class Manager {
     return this.#membership.noLeaderSentence();
   }
 
-  /**
-   * Reads the store linearizably. When no majority answers, reads this node's own state, which may
-   * be stale.
-   */
-  async read<T>(
+  /** See {@link readStore}. */
+  read<T>(
     readAt: (view: View, nowMs: number) => T,
     ownStatuses?: () => ReadonlyMap<string, TaskStatus> | undefined,
   ): Promise<{ value: T; stale: boolean }> {
-    const read = (view: View) => readAt(view, this.clock.now());
-    let stale = false;
-    try {
-      await this.runner.readBarrier(READ_TIMEOUT_MS);
-    } catch (error) {
-      if (!(error instanceof FleetError && error.kind === "unavailable")) throw error;
-      stale = true;
-    }
-    return { value: stale ? this.#readStale(read, ownStatuses?.()) : read(this.store), stale };
-  }
-
-  /**
-   * Reads this node's copy of the store, which may be stale. If `read` throws, the error gets a
-   * note that the copy may be stale, because an object that is missing here may exist by now.
-   */
-  #readStale<T>(read: (view: View) => T, own: ReadonlyMap<string, TaskStatus> | undefined): T {
-    try {
-      return read(withOwnStatuses(this.store, own, this.clock.now()));
-    } catch (error) {
-      if (!(error instanceof FleetError)) throw error;
-      throw new FleetError(
-        error.kind,
-        `${error.message} as far as this manager knows: no majority of the managers answers`,
-      );
-    }
+    return readStore(this, readAt, ownStatuses);
   }
 
   /**
@@ -448,42 +362,19 @@ export class Manager {
     if (!this.runner.leading) return Promise.reject(notLeader(this.noLeaderSentence()));
     const write = () =>
       this.writer.write((tx) => run(new WriteContext(tx, this.#options, this, extras)), signal);
-    return this.#isReady ? write() : this.#ready.then(write);
+    return this.#catchUp.whenReady(write);
   }
 
   async #untilLeading(): Promise<void> {
     for (let i = 0; i < 200 && !this.runner.leading; i++) await sleep(this.#options.clock, 10);
     if (!this.runner.leading) throw new FleetError("timeout", "the first manager was not elected");
-    await this.#ready;
+    await this.#catchUp.ready;
   }
 
   #onLeadership(leading: boolean): void {
     this.#leaderCalls.leaderChanged();
     void this.#lead.end();
-    if (leading) this.#catchUp();
-  }
-
-  /**
-   * Starts the leader's work once the store has applied all entries of earlier terms, so that the
-   * work does not act on stale state. A read barrier waits for those entries.
-   *
-   * The barrier is retried for as long as this manager leads. It can time out even though this
-   * manager is still the leader: followers may answer heartbeats but be slow to store the leader's
-   * first entry.
-   */
-  #catchUp(): void {
-    if (this.#stopped) return;
-    const ready = this.runner.readBarrier(READ_TIMEOUT_MS);
-    this.#ready = ready;
-    this.#isReady = false;
-    ready.then(() => {
-      if (this.#ready === ready) this.#isReady = true;
-      this.#lead.begin();
-    }, () => {
-      this.#options.clock.after(FIRST_READ_RETRY_MS, () => {
-        if (this.runner.leading && this.#ready === ready) this.#catchUp();
-      });
-    });
+    if (leading) this.#catchUp.begin();
   }
 
   #startLeaderWork(group: Group): LeaderWork {

@@ -157,3 +157,12 @@ export class MemberMemory {
 function compareRuns(a: Run, b: Run): number {
   return a.joinedIndex - b.joinedIndex || a.starts - b.starts;
 }
+
+/** The error for a member whose log ends before an entry that it once confirmed. */
+export function lostAcknowledgedEntries(expected: number, lastIndex: number): FleetError {
+  return new FleetError(
+    "corrupt",
+    `this manager's data is older than what it once confirmed (its log ends at entry ${lastIndex}, entry ${expected} was confirmed): ` +
+      "it was restored from an old copy; run fleet leave --force here, remove the node on another manager, and join again",
+  );
+}

@@ -1,101 +1,17 @@
-import { assert, must } from "../../base/assert.ts";
+import { assert } from "../../base/assert.ts";
 import { FleetError, kindOf, messageOf } from "../../base/errors.ts";
-import type { Meter } from "../../base/meter.ts";
 import type { Message } from "../../core/raft/message.ts";
 import type { RaftNode } from "../../core/raft/node.ts";
 import type { Ready } from "../../core/raft/ready.ts";
-import type {
-  ConfChange,
-  ConfState,
-  Entry,
-  HardState,
-  RaftId,
-  RaftLogStorage,
-  Snapshot,
-} from "../../core/raft/types.ts";
-import type { RaftTransport } from "../../model/cluster/raft_link.ts";
+import type { ConfChange, ConfState, Entry, RaftId } from "../../core/raft/types.ts";
 import { HeldCommits } from "./held_commits.ts";
 import { RaftTicker } from "./raft_ticker.ts";
 import { ReadBarriers } from "./read_barriers.ts";
 import { unknownOutcome } from "./unknown_outcome.ts";
 import type { Proposer } from "./writer.ts";
-import type { Runtime } from "../runtime.ts";
-
-/**
- * The durable log. Each `append` needs at most one fsync, and throws if it cannot store the whole
- * batch.
- */
-export interface RaftLog extends RaftLogStorage {
-  append(batch: {
-    readonly entries: readonly Entry[];
-    readonly hardState: HardState | undefined;
-    readonly snapshot: Snapshot | undefined;
-    /** False when only the commit index changed, which need not reach the disk at once. */
-    readonly mustSync?: boolean;
-  }): void;
-  /**
-   * Stores a snapshot of the applied state and drops the entries before `keepFrom`. Works in steps,
-   * so that other work can run in between. Does nothing if the log already has a newer snapshot.
-   * Only one call may run at a time.
-   */
-  saveSnapshot(snapshot: Snapshot, keepFrom: number): Promise<void>;
-}
-
-/** The state machine to which the log's entries are applied. */
-export interface StateMachine {
-  /** Applies one committed entry's data; empty data only advances the index. */
-  apply(index: number, data: Uint8Array): void;
-  restore(snapshot: Snapshot): void;
-  /**
-   * Encodes the state as it is at the time of the call. The returned `index` is the last log index
-   * applied to that state.
-   */
-  snapshot(): Promise<{ index: number; data: Uint8Array }>;
-}
-
-export interface RaftEvents {
-  /**
-   * Called when another node becomes the leader, or when this node starts or stops leading.
-   * `leader` is "" when none is known.
-   */
-  onLeadership(leader: RaftId | "", leading: boolean): void;
-  onMembers(conf: ConfState): void;
-  /**
-   * Called when this member runs on an outdated copy of its data: the member once confirmed
-   * `index`, but its log ends before that index.
-   */
-  onRegression(index: number): void;
-  /** The log can no longer be written or trusted. The owner must stop this manager. */
-  onFailure(error: unknown): void;
-}
-
-export interface RaftRunnerOptions extends Runtime {
-  readonly id: RaftId;
-  /**
-   * Random id of this process run. Read requests include it, so that a late response meant for the
-   * previous run is not mistaken for a response to this run.
-   */
-  readonly run: string;
-  readonly node: RaftNode;
-  readonly log: RaftLog;
-  readonly transport: Pick<RaftTransport<Message>, "send">;
-  readonly machine: StateMachine;
-  readonly events: RaftEvents;
-  readonly meter?: Meter | undefined;
-  /**
-   * Runs `fn` once the event loop has read its sockets, so that reads which arrive together share
-   * one round of heartbeats.
-   */
-  readonly defer: (fn: () => void) => void;
-  /**
-   * Returns true if another entry is about to be proposed. The leader then delays announcing a new
-   * commit index, because the append for that entry will carry the index anyway.
-   */
-  readonly expectsEntry?: () => boolean;
-  readonly tickMs: number;
-  readonly snapshotInterval: () => number;
-  readonly entriesForSlowFollowers: () => number;
-}
+import { lostAcknowledgedEntries } from "./member_memory.ts";
+import type { RaftRunnerOptions } from "./raft_ports.ts";
+import { RaftSnapshots } from "./raft_snapshots.ts";
 
 interface Pending {
   readonly term: number;
@@ -123,8 +39,6 @@ export class RaftRunner implements Proposer {
   readonly #confChanges = new Set<Promise<number>>();
   readonly #reads: ReadBarriers;
   #applied: number;
-  #appliedSinceSnapshot = 0;
-  #snapshotting = false;
   #scheduled = false;
   #hurried = false;
   #stopped = false;
@@ -134,6 +48,7 @@ export class RaftRunner implements Proposer {
   #leading = false;
   readonly #ticker: RaftTicker;
   readonly #commits: HeldCommits;
+  readonly #snapshots: RaftSnapshots;
 
   constructor(options: RaftRunnerOptions) {
     this.#options = options;
@@ -150,6 +65,7 @@ export class RaftRunner implements Proposer {
         if (options.node.hasReady()) this.#schedule();
       },
     });
+    this.#snapshots = new RaftSnapshots(options);
     this.#applied = options.log.snapshot()?.meta.index ?? 0;
   }
 
@@ -181,6 +97,7 @@ export class RaftRunner implements Proposer {
     this.#stopped = true;
     this.#ticker.stop();
     this.#commits.stop();
+    this.#snapshots.stop();
     this.#failAll("this manager stopped while the change was on its way");
   }
 
@@ -384,7 +301,7 @@ export class RaftRunner implements Proposer {
     }
     node.advance();
     this.#reads.settle(this.#applied);
-    this.#maybeSnapshot();
+    this.#snapshots.maybeTake(this.#applied);
     return true;
   }
 
@@ -451,7 +368,7 @@ export class RaftRunner implements Proposer {
       this.#options.events.onMembers(conf);
     } else this.#options.machine.apply(entry.index, entry.data);
     this.#applied = entry.index;
-    this.#appliedSinceSnapshot++;
+    this.#snapshots.countEntry();
     const pending = this.#pending.get(entry.index);
     if (!pending) return;
     this.#pending.delete(entry.index);
@@ -465,41 +382,8 @@ export class RaftRunner implements Proposer {
     this.#pending.clear();
     this.#reads.failAll(error);
   }
-
-  /** Takes a snapshot after every `snapshotInterval` entries, without blocking the loop. */
-  #maybeSnapshot(): void {
-    if (this.#snapshotting || this.#appliedSinceSnapshot < this.#options.snapshotInterval()) return;
-    this.#snapshotting = true;
-    this.#appliedSinceSnapshot = 0;
-    const { log, machine, node, logger } = this.#options;
-    const { conf } = node.status();
-    const term = must(log.term(this.#applied), `term of entry ${this.#applied}`);
-    machine.snapshot().then(async ({ index, data }) => {
-      if (this.#stopped || index < (log.snapshot()?.meta.index ?? 0)) return;
-      const keepFrom = Math.max(index - this.#options.entriesForSlowFollowers(), log.firstIndex());
-      await log.saveSnapshot({ meta: { index, term, conf }, data }, keepFrom);
-      logger.faults?.end("snapshot-failed");
-      logger.log("debug", "snapshot written", { index, bytes: data.length });
-    }).catch((error: unknown) => {
-      logger.faults?.note("snapshot-failed", error);
-      logger.log("warn", "snapshot failed; the log grows until the next one", {
-        error: messageOf(error),
-      });
-    }).finally(() => {
-      this.#snapshotting = false;
-    });
-  }
 }
 
 function lostLeadership(): FleetError {
   return unknownOutcome("this manager does not lead any more");
-}
-
-/** The error for a member whose log ends before an entry that it once confirmed. */
-export function lostAcknowledgedEntries(expected: number, lastIndex: number): FleetError {
-  return new FleetError(
-    "corrupt",
-    `this manager's data is older than what it once confirmed (its log ends at entry ${lastIndex}, entry ${expected} was confirmed): ` +
-      "it was restored from an old copy; run fleet leave --force here, remove the node on another manager, and join again",
-  );
 }

@@ -1,6 +1,6 @@
 import { decodeChanges, decodeSnapshot, encodeSnapshot } from "../../core/store/codec.ts";
 import type { MemoryStore } from "../../core/store/memory_store.ts";
-import type { StateMachine } from "./raft_runner.ts";
+import type { StateMachine } from "./raft_ports.ts";
 import type { Snapshot } from "../../core/raft/types.ts";
 
 export class StoreMachine implements StateMachine {

@@ -11,7 +11,7 @@ import type { TlsCredentials } from "../../model/calls/rpc.ts";
 import { signLocally } from "../manager/certificate_authority.ts";
 import { dropOtherManagers } from "../manager/force_new_cluster.ts";
 import type { Manager } from "../manager/manager.ts";
-import type { RaftLog } from "../manager/raft_runner.ts";
+import type { RaftLog } from "../manager/raft_ports.ts";
 import { restoredAddresses } from "./addresses.ts";
 import type { Identity } from "./identity.ts";
 import type { Interfaces, Trust } from "./ports.ts";

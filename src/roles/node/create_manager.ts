@@ -1,6 +1,6 @@
 import { Manager } from "../manager/manager.ts";
 import type { MemoryRecordStorage } from "../manager/member_memory.ts";
-import type { RaftLog } from "../manager/raft_runner.ts";
+import type { RaftLog } from "../manager/raft_ports.ts";
 import type { FleetNodeOptions } from "./node_options.ts";
 import type { Running } from "./running.ts";
 

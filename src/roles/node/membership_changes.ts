@@ -6,7 +6,7 @@ import type { BackupFacts } from "../../model/cluster/backup.ts";
 import type { TlsCredentials } from "../../model/calls/rpc.ts";
 import { forceNewCluster } from "../manager/force_new_cluster.ts";
 import { Manager } from "../manager/manager.ts";
-import type { RaftLog } from "../manager/raft_runner.ts";
+import type { RaftLog } from "../manager/raft_ports.ts";
 import { WriteContext } from "../manager/write_context.ts";
 import {
   foundersAddresses,

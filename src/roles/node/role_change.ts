@@ -2,7 +2,7 @@ import { formatHostPort, parseHostPort } from "../../base/addresses.ts";
 import { FleetError } from "../../base/errors.ts";
 import type { Role } from "../../model/nodes/node.ts";
 import type { MemoryRecordStorage } from "../manager/member_memory.ts";
-import type { RaftLog } from "../manager/raft_runner.ts";
+import type { RaftLog } from "../manager/raft_ports.ts";
 import { DEFAULT_PORT } from "../../model/nodes/node_ports.ts";
 import { keepingVia, saveIdentity } from "./identity.ts";
 import { callLeader } from "./leader_dial.ts";

@@ -1,11 +1,7 @@
 import type { Context, Hono } from "hono";
 import { FleetError } from "../../../base/errors.ts";
-import {
-  clusterNetworks,
-  findNetwork,
-  networkUsers,
-  predefinedNetwork,
-} from "../../../core/control/networks.ts";
+import { clusterNetworks, findNetwork, predefinedNetwork } from "../../../core/control/networks.ts";
+import { networkUsers } from "../../../core/control/network_removal.ts";
 import { obj, opt, str } from "../../../model/json.ts";
 import { type Network, NETWORK_LABEL, type ShownNetwork } from "../../../model/networks/network.ts";
 import type { Backend } from "../../backend.ts";

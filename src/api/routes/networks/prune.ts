@@ -1,7 +1,8 @@
 import type { Context, Hono } from "hono";
 import { NS_PER_MS, parseDuration } from "../../../base/duration.ts";
 import { FleetError } from "../../../base/errors.ts";
-import { clusterNetworks, networkUsers } from "../../../core/control/networks.ts";
+import { clusterNetworks } from "../../../core/control/networks.ts";
+import { networkUsers } from "../../../core/control/network_removal.ts";
 import { type Network, NETWORK_LABEL, type ShownNetwork } from "../../../model/networks/network.ts";
 import type { Backend } from "../../backend.ts";
 import { type EngineFetch, passOn, targetOf } from "../../engine_fetch.ts";

@@ -3,7 +3,7 @@
  * waits for their end. All state is in the store, so any leader can continue.
  */
 import { FleetError, withCause } from "@/src/base/errors.ts";
-import { removeNetwork } from "@/src/core/control/networks.ts";
+import { removeNetwork } from "@/src/core/control/network_removal.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
 import { canonical } from "@/src/model/json.ts";
 import { timeMs } from "@/src/model/meta.ts";

@@ -6,7 +6,7 @@ import { FleetError } from "@/src/base/errors.ts";
 import { AddressPool } from "@/src/core/allocator/address_pool.ts";
 import { holderOf } from "@/src/core/allocator/fixed_addresses.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";
-import { attachContainer } from "@/src/core/control/networks.ts";
+import { attachContainer } from "@/src/core/control/network_attachments.ts";
 import { type Network, subnetOf } from "@/src/model/networks/network.ts";
 import { tasksOnNetwork } from "@/src/model/relations.ts";
 import { isTerminal } from "@/src/model/tasks/task_state.ts";
