@@ -295,6 +295,7 @@ export const PROGRAMS: readonly Program[] = [
   ]),
   ...checked(["benchmarks"], "benchmarks fail", [
     ["caddy", "caddy"],
+    ["diff", "diffutils"],
     ["etcd", "etcd-server"],
     ["dnsperf", "dnsperf"],
     ["wrk", "wrk"],
