@@ -106,12 +106,14 @@ export async function moveOut(
   if (!exists(tree.path)) return;
   using parent = OpenFolder.at(dirname(tree.path));
   using oldParent = old && OpenFolder.at(dirname(old.path));
-  using copiesParent = old?.copies ? OpenFolder.at(dirname(old.copies)) : undefined;
+  // An earlier attempt may have taken the copies away, and also the folder around them.
+  const copies = old?.copies !== undefined && exists(old.copies) ? old.copies : undefined;
+  using copiesParent = copies === undefined ? undefined : OpenFolder.at(dirname(copies));
   await visit(
     TOP,
     { parent, name: lastName(tree.path) },
     locate(oldParent, lastName(old?.path)),
-    locate(copiesParent, lastName(old?.copies)),
+    locate(copiesParent, lastName(copies)),
   );
 }
 
