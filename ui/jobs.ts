@@ -14,6 +14,7 @@ const WORDS: Readonly<Record<ListedJob["Kind"], string>> = {
   update: "Updating",
   rollback: "Rolling back",
   move: "Moving",
+  failover: "Failing over",
   backup: "Backing up",
   restore: "Restoring",
   clone: "Cloning",

@@ -170,7 +170,7 @@ function useSharedData(route: readonly string[], isOver: boolean) {
     async (signal) => isOver ? [] : await getJson("/api/fleet/stacks", signal),
   );
   const jobs = useLoaded<ListedJob[]>(
-    `${route} ${stacksKey(store)} ${store.list("update").map(({ v }) => v)} ${isOver}`,
+    `${route} ${stacksKey(store)} ${store.list("job").map(({ v }) => v)} ${isOver}`,
     async (signal) => isOver ? [] : await getJson("/api/fleet/jobs", signal),
     JOBS_EVERY_MS,
   );

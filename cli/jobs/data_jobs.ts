@@ -14,7 +14,7 @@ import type { JobKind, JobResult } from "@/src/model/data/volume_backup.ts";
 import { bytesText } from "../render/text.ts";
 import type { VerbContext } from "../verb.ts";
 import { type Followed, onChange } from "./follow.ts";
-import { moveProgress } from "@/src/features/volumes/moves/move_progress.model.ts";
+import { moveProgress } from "@/src/features/volumes/moves/move_job.model.ts";
 import type { ShownVolume } from "@/src/features/volumes/inventory/volume_list.model.ts";
 
 const LAST = { backup: "LastBackup", restore: "LastRestore", check: "LastCheck" } as const;

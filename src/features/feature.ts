@@ -27,6 +27,7 @@ import type { ChoosingFeature } from "../model/ports/exposure.ts";
 import type { MarkingFeature } from "../model/stacks/clone.ts";
 import type { ImageUserFeature } from "@/src/features/images/model/image_users.ts";
 import type { StackDataFeature } from "@/src/features/volumes/jobs/stack_lookups.model.ts";
+import type { JobRules } from "../core/control/jobs.ts";
 
 /** What a feature adds to the kernel. `src/wiring/features.ts` lists the features. */
 export interface Feature<Own extends object = object>
@@ -59,5 +60,6 @@ export interface Feature<Own extends object = object>
     ProxyFeature,
     DashboardFeature,
     NodeFeature<Own> {
+  readonly jobKinds?: readonly JobRules[];
   readonly readerJobs?: Partial<ReaderJobs>;
 }

@@ -1,16 +1,32 @@
-/** What all jobs have in common. Each feature stores its own jobs, and lists them in this form. */
+/** How jobs are found, named and shown. `stored_job.ts` has their rows. */
 import { FleetError } from "../base/errors.ts";
 import { shellWord } from "../base/shell_words.ts";
+import type { JobsByKind, StoredJob, StoredKind } from "./stored_job.ts";
+import type { View } from "./view.ts";
 
 export const CANCELLED = "it was cancelled";
 
 /** A job that has not advanced for this long is a problem. */
 export const STALL_MS = 3 * 60_000;
 
-/** The nodes that a job waits for, and when one of them last advanced. */
-export interface Silence {
-  readonly NodeIDs: readonly string[];
-  readonly Since: string;
+export function isOfKind<Kind extends StoredKind>(
+  job: StoredJob | undefined,
+  kinds: readonly Kind[],
+): job is JobsByKind[Kind] {
+  return kinds.some((kind) => kind === job?.Kind);
+}
+
+export const jobsOfKind = <Kind extends StoredKind>(view: View, kinds: readonly Kind[]) =>
+  [...view.all("job")].filter((job): job is JobsByKind[Kind] => isOfKind(job, kinds));
+
+/** The job with this id, if it has one of these kinds. */
+export function findJob<Kind extends StoredKind>(
+  view: View,
+  id: string | undefined,
+  kinds: readonly Kind[],
+): JobsByKind[Kind] | undefined {
+  const job = id === undefined ? undefined : view.get("job", id);
+  return isOfKind(job, kinds) ? job : undefined;
 }
 
 /** What a job does, and to which stack or data. */
@@ -24,6 +40,7 @@ export interface JobName {
     | "update"
     | "rollback"
     | "move"
+    | "failover"
     | "backup"
     | "restore"
     | "clone"

@@ -13,6 +13,8 @@ import { Service } from "./services/service.ts";
 import { Task } from "./tasks/task.ts";
 import { Protection } from "./domains/protection.ts";
 import type { Volume } from "./data/volume.ts";
+import { anyJobOf, type KindSchema, type StoredJob } from "./stored_job.ts";
+import { perObject } from "../base/per_object.ts";
 
 /** The kernel's replicated tables, with the schemas of their objects. */
 const SCHEMAS = {
@@ -39,13 +41,17 @@ export interface Objects {
   audit: Audit;
   volume: Volume;
   protection: Protection;
+  job: StoredJob;
 }
 export type TableName = keyof Objects;
 export type Schemas = { readonly [T in TableName]?: Parameters<typeof canonical>[0] };
 
 /** The schemas of all tables, in the order in which snapshots store them. */
-export const schemasOf = (features: readonly StoredFeature[]): Schemas =>
-  Object.assign({ ...SCHEMAS }, ...features.map(({ tables }) => tables));
+export const schemasOf = perObject((features: readonly StoredFeature[]): Schemas => {
+  const kinds = features.flatMap(({ jobKinds = [] }) => jobKinds);
+  const job = anyJobOf(kinds.map(({ schema }) => schema));
+  return Object.assign({ ...SCHEMAS, job }, ...features.map(({ tables }) => tables));
+});
 
 export const tablesIn = (schemas: Schemas): TableName[] => Object.keys(schemas) as TableName[];
 
@@ -53,4 +59,5 @@ export const tablesIn = (schemas: Schemas): TableName[] => Object.keys(schemas) 
 export interface StoredFeature {
   readonly name: string;
   readonly tables: Schemas;
+  readonly jobKinds?: readonly { readonly schema: KindSchema }[];
 }

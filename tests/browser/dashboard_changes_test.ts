@@ -378,7 +378,7 @@ Deno.test("the dashboard can change stacks, services, nodes, secrets, networks a
       await page.click("tr:has-text('db_data') >> text=Move…");
       await page.selectOption("dialog select", "node3");
       await confirm(page);
-      assert.equal(volume()?.Move?.To, "node3");
+      assert.equal(volume()?.Reserved?.To, "node3");
       await page.waitForSelector("tr:has-text('is being moved to h3')");
     });
 

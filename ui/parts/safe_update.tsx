@@ -32,7 +32,8 @@ const pathOf = (stack: string): string => `/api/fleet/stacks/${stack}/update`;
 
 /** Undefined until it is loaded. */
 export function useUpdateStatus(name: string): UpdateStatus | undefined {
-  const key = useStore().list("update").map(({ v }) => v).join();
+  const store = useStore();
+  const key = [...store.list("update"), ...store.list("job")].map(({ v }) => v).join();
   const loaded = useLoaded(key, (signal) => getJson<UpdateStatus[]>("/api/fleet/updates", signal));
   if (loaded.kind !== "there") return undefined;
   return loaded.value.find(({ Stack }) => Stack === name) ?? { Stack: name, Settings: {} };

@@ -67,7 +67,8 @@ export interface ControlFeature extends StoredFeature {
   separatesStacks?(view: View): boolean;
 }
 
-export const controlFeatures = (view: View): readonly ControlFeature[] => view.features;
+export const controlFeatures = (view: View): readonly ControlFeature[] =>
+  view.features as readonly ControlFeature[];
 
 export function makeRoom(context: Pick<Context, "tx">, spec: ServiceSpec, id: string): void {
   for (const feature of controlFeatures(context.tx)) feature.makeRoom?.(context, spec, id);

@@ -1,18 +1,14 @@
-/** The one list of jobs, the rule on which of them share a stack, and the one way to cancel. */
+/** The table of jobs: how a row is stored and listed, which jobs share a stack, and cancelling. */
 import { compareText } from "../../base/compare_text.ts";
 import { FleetError } from "../../base/errors.ts";
 import { dataTitle } from "../../model/data/task_data.ts";
-import {
-  busyWith,
-  type Job,
-  type JobById,
-  type JobByName,
-  jobTitle,
-  type Silence,
-} from "../../model/job.ts";
+import { busyWith, type Job, type JobById, type JobByName, jobTitle } from "../../model/job.ts";
 import type { View } from "../../model/view.ts";
 import type { ControlContext } from "./context.ts";
 import { controlFeatures } from "./feature.ts";
+import type { KindSchema, NewRow, Silence, StoredJob } from "../../model/stored_job.ts";
+import type { Sight } from "../../model/access/sight.ts";
+import type { Transaction } from "../store/transaction.ts";
 
 export interface RunningJob extends Job {
   /** The id of another job that is only a step of this one. */
@@ -23,15 +19,52 @@ export interface RunningJob extends Job {
   end(context: ControlContext): void;
 }
 
+/** A job in the words of the list of jobs. */
+export type JobDescription = Omit<RunningJob, "ID" | "end">;
+
+/** What a feature declares for the rows of one or several kinds. */
+export interface JobRules<Row extends StoredJob = StoredJob> {
+  readonly schema: KindSchema;
+  describe(view: View, job: Row): JobDescription;
+  /** Has the effect that the description's `Cancel` names. A kind that always refuses has none. */
+  cancel?(context: ControlContext, job: Row): void;
+  /** What a limited account sees of a row. By default it sees the jobs of its stacks. */
+  show?(job: Row, sight: Sight): Row | undefined;
+}
+
 declare module "./feature.ts" {
   interface ControlFeature {
+    readonly jobKinds?: readonly JobRules[];
     jobs?(view: View): Iterable<RunningJob>;
   }
 }
 
+export function rulesOf(view: View, { Kind }: StoredJob): JobRules {
+  return controlFeatures(view).flatMap(({ jobKinds = [] }) => jobKinds)
+    .find(({ schema }) => schema.entries.Kind.options.includes(Kind))!;
+}
+
+/** Creates or replaces the job's row. Its `Stall` stays, because only the leader's watch sets that. */
+export function putJob(tx: Transaction, { Stall: _, ...job }: NewRow<StoredJob>): void {
+  const stored = tx.get("job", job.ID);
+  if (!stored) return void tx.create("job", job);
+  const { Version, CreatedAt, UpdatedAt, Stall } = stored;
+  tx.update("job", { ...job, Version, CreatedAt, UpdatedAt, ...(Stall && { Stall }) });
+}
+
+function listed(view: View, job: StoredJob): RunningJob {
+  const rules = rulesOf(view, job);
+  return {
+    ID: job.ID,
+    ...rules.describe(view, job),
+    end: (context) => rules.cancel?.(context, job),
+  };
+}
+
 /** Sorted by their titles. */
 export function runningJobs(view: View): RunningJob[] {
-  const all = controlFeatures(view).flatMap((feature) => [...feature.jobs?.(view) ?? []]);
+  const all = controlFeatures(view).flatMap((feature) => [...feature.jobs?.(view) ?? []])
+    .concat([...view.all("job")].map((job) => listed(view, job)));
   const steps = new Set(all.map(({ includes }) => includes));
   return all.filter(({ ID }) => !steps.has(ID))
     .map((job) =>

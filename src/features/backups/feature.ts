@@ -19,7 +19,7 @@ import { stackEvent } from "./schedules/core/stack_backup_status.ts";
 import { stackFigures, stackProblems } from "./schedules/core/stack_backup_problems.ts";
 import { recordSeal } from "./repository/adapters/record_seal.ts";
 import { checkOwnData } from "./restore/core/restore_rights.ts";
-import { backupJobs } from "./jobs/core/running_jobs.ts";
+import { dataJobRules } from "./jobs/core/job_rules.ts";
 import { Checks } from "./records/model/repository_check.ts";
 import { checkProblems } from "./checks/core/check_problems.ts";
 import { dropCheck } from "./checks/core/check_records.ts";
@@ -34,13 +34,12 @@ import { FormerState } from "./records/model/former_state.ts";
 import { isFileOfFormerState } from "./restore/core/former_states.ts";
 import { dropUnconvertedJobs, migrations } from "./core/migrations.ts";
 import { withPresentFolders } from "./restore/core/moved_record.ts";
-import { JobRecord } from "./records/model/data_job.ts";
 import { dropJobRecords } from "./jobs/core/job_ends.ts";
 import { refuseDuringRestore } from "./restore/core/restore_progress.ts";
 
 export const backups: Feature<OwnBackups> = {
   name: "backups",
-  tables: { job: JobRecord, backup: StackBackups, check: Checks, former: FormerState },
+  tables: { backup: StackBackups, check: Checks, former: FormerState },
   // The dashboard's pages reload when these tables change.
   liveTables: ["check"],
   migrations,
@@ -54,7 +53,7 @@ export const backups: Feature<OwnBackups> = {
     ...gapProblems(view),
   ],
   figures: [...volumeFigures, ...stackFigures],
-  jobs: backupJobs,
+  jobKinds: [dataJobRules],
   backupLookups: lookups,
   // Refuses a deployer who wants to replace data that is not their stack's own.
   checkOwnData,

@@ -1,6 +1,6 @@
 /** The jobs with their stacks, and the problem of a job without progress. */
 import { humanDuration } from "@/src/base/duration.ts";
-import { type RunningJob, runningJobs } from "@/src/core/control/jobs.ts";
+import { rulesOf, type RunningJob, runningJobs } from "@/src/core/control/jobs.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { STACK_LABEL } from "@/src/core/data/location/task_data.ts";
 import { cancelCommand, type JobName, jobTitle, STALL_MS } from "@/src/model/job.ts";
@@ -10,6 +10,8 @@ import { servicesMounting } from "@/src/model/relations.ts";
 import { commonMounts, dataTitle } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
 import { type ListedJob, needsAdministrator } from "./listed_job.model.ts";
+import type { Sight } from "@/src/model/access/sight.ts";
+import type { StoredJob } from "@/src/model/stored_job.ts";
 
 /** Data belongs to the stacks that write to it, or else to those that read it or used it last. */
 function ownersOf(view: View, name: string): string[] {
@@ -75,3 +77,10 @@ export const listJobs = (view: View, nowMs: number): ListedJob[] =>
       ...(Sentence && { Stall: { Sentence, WayOut } }),
     };
   });
+
+/** What a limited account sees of a job's row. */
+export function showJob(job: StoredJob, sight: Sight): StoredJob | undefined {
+  const { show } = rulesOf(sight.whole, job);
+  if (show) return show(job, sight);
+  return sight.owns(job.Stack) ? job : undefined;
+}

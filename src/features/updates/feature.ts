@@ -23,18 +23,18 @@ import { outdatedRoutes } from "./newer_images/outdated.routes.ts";
 import { updateRoutes } from "./safe_update/update.routes.ts";
 import { updateCalls } from "./node_calls.wiring.ts";
 import { historyEntriesOfUpdate } from "./core/events.ts";
-import { updateJobs } from "./safe_update/core/running_jobs.ts";
+import { updateRules } from "./safe_update/core/job_rules.ts";
 import { assignClosedApps, nodesOfClosedApps } from "./job/core/closed_networks.ts";
-import { pastMigration, rollbackMigration } from "./job/core/migration.ts";
+import { jobMigration, pastMigration, rollbackMigration } from "./job/core/migration.ts";
 import { sight } from "./core/sight.ts";
 import { yieldToFailover } from "./undo/core/failover.ts";
 import { imagesToPull } from "./job/model/held_deployment.ts";
 
 export const updates: Feature<{ readonly registries: Registries; readonly calls: NodeCalls }> = {
   name: "updates",
-  // `tag` has the results of the checks, and `update` has each stack's safe update.
+  // `tag` has the results of the checks, and `update` has each stack's checkpoint and settings.
   tables: { tag: Tag, update: StackUpdates },
-  migrations: [rollbackMigration, pastMigration],
+  migrations: [rollbackMigration, pastMigration, jobMigration],
   methods: { ...methods, ...updateMethods },
   // The audit log names the cluster for `outdated.*`, and the argument `name` for `update.*`.
   audited: { outdated: "cluster", update: "name" },
@@ -50,7 +50,7 @@ export const updates: Feature<{ readonly registries: Registries; readonly calls:
   pastUpdates,
   // A node may fetch these images before it has a task with them.
   imagesToPull,
-  jobs: updateJobs,
+  jobKinds: [updateRules],
   sight,
   // These two have the nodes close an app's networks to other containers.
   assign: assignClosedApps,

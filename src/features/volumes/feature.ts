@@ -27,11 +27,12 @@ import { markStops } from "./standby/leader/mark_stops.ts";
 import { checkpoints } from "./checkpoints/checkpoint_records.core.ts";
 import { sight } from "./core/sight.ts";
 import { stepCopyTimes } from "./standby/core/copy_records.ts";
-import { moveJobs } from "./moves/core/running_moves.ts";
+import { moveMigration, moveRules } from "./moves/core/job_rules.ts";
 import { moveRoutes } from "./moves/move.routes.ts";
 import { copyRoutes } from "./standby/copy.routes.ts";
 import { removalRoutes } from "./inventory/removal.routes.ts";
 import { dropJobs } from "./jobs/core/drop_jobs.ts";
+import { failoverMigration, failoverRules } from "./standby/core/failover_job.ts";
 
 export const volumes: Feature<OwnVolumes> = {
   name: "volumes",
@@ -43,8 +44,8 @@ export const volumes: Feature<OwnVolumes> = {
   tables: { volume: Volume },
   methods,
   sight,
-  // Lists the moves that are running.
-  jobs: moveJobs,
+  jobKinds: [moveRules, failoverRules],
+  migrations: [moveMigration, failoverMigration],
   // Lets the routes of other features ask the nodes about their data.
   nodesData,
   // Loops of the leader. They store since when no replica uses a node's data, and planned stops.

@@ -232,8 +232,8 @@ export const MoveCause = oneOf(["drain", "return"]);
 export type MoveCause = Infer<typeof MoveCause>;
 
 /**
- * A move of a volume's data to another node, while the move is in progress. No task may use the
- * data during the `switch` phase.
+ * A running move of a volume's data to another node, as clients see it. No task may use the data
+ * during the `switch` phase.
  */
 export const VolumeMove = obj({
   ID: str,
@@ -302,6 +302,7 @@ export type CopyPlan = Infer<typeof CopyPlan>;
 export const Volume = obj({
   ...metaFields,
   Places: list(VolumePlace),
+  /** Only until the migration. A move is a row of the table `job`. */
   Move: opt(VolumeMove),
   LastMove: opt(MoveResult),
   CopyPlan: opt(CopyPlan),

@@ -146,12 +146,14 @@ export interface VolumeJob {
 /** Keeps other work away from a volume during the job `ID`. */
 export const JobReservation = obj({
   ID: str,
-  Kind: oneOf(["update", ...JOB_KINDS]),
+  Kind: oneOf(["update", "move", ...JOB_KINDS]),
   /** Set for the job of a whole stack. */
   Stack: opt(str),
   StartedAt: str,
-  /** One of the nodes on which the job works with the data. */
+  /** One of the nodes on which the job works with the data. For a move, it is the source. */
   NodeID: str,
+  /** The target of a move. */
+  To: opt(str),
   /** Set while the job waits to begin. */
   Waits: opt(bool),
   /** Set while the job fails at a step that it cannot give up. */

@@ -1,5 +1,5 @@
 /**
- * Carries out stored jobs on the leader. A kind of job is a list of steps. The runner orders the
+ * Carries out rows of the table `job` on the leader. A kind of job is a list of steps. The runner orders the
  * jobs, aborts a cancelled one, and stores a failure. A new leader takes all steps again, so each
  * step reads from the job's record whether it is done already.
  */
@@ -7,13 +7,17 @@ import { type Clock, sleep } from "../../base/clock.ts";
 import { compareText } from "../../base/compare_text.ts";
 import { messageOf } from "../../base/errors.ts";
 import type { Logger } from "../../base/log.ts";
+import { jobsOfKind } from "../../model/job.ts";
+import type { JobsByKind, StoredJob, StoredKind } from "../../model/stored_job.ts";
+import type { View } from "../../model/view.ts";
+import type { WatchedView } from "./control_loop.ts";
 
 /** How often a job that must finish is tried again. It is tried until it ends. */
 const STUCK_RETRY_MS = 15_000;
 /** The pause after the store has refused a job's end. Without it, the job would spin. */
 const REFUSED_RETRY_MS = 5_000;
 
-/** `signal` aborts when the job or the leadership has ended, or the job's `Course` has changed. */
+/** `signal` aborts when the job or the leadership has ended, or the job's course has changed. */
 export type Step<Run, Previous, Result> = (
   run: Run,
   previous: Previous,
@@ -58,21 +62,18 @@ export interface JobKind<Context, Run = unknown> {
   close?(run: Run): void;
 }
 
-interface QueuedJob {
-  readonly ID: string;
-  readonly Kind: string;
-  readonly StartedAt: string;
+interface RunnerOptions<Kind extends StoredKind, Context, Job = JobsByKind[Kind]> {
+  readonly store: WatchedView;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** The runner takes the rows of these kinds. To cancel a job is to remove its row. */
+  readonly kinds: Readonly<Record<Kind, JobKind<Context>>>;
+  /** Runs at a job's start. `signal` aborts when the job has ended, or the leadership. */
+  contextOf(job: Job, signal: AbortSignal): Context;
   /** An urgent job starts first, and also beyond the limit of its kind. */
-  readonly IsUrgent?: boolean;
-  /** If this changes, the running step is aborted, and all steps are taken again at once. */
-  readonly Course?: string;
-}
-
-/** The jobs in the store. To cancel a job is to remove its record. */
-export interface JobRecords<Job> {
-  list(): Job[];
-  /** Calls `onChange` whenever the list may have changed. Returns the function that ends this. */
-  watch(onChange: () => void): () => void;
+  isUrgent?(view: View, job: Job): boolean;
+  /** If this text changes, the running step is aborted, and all steps are taken again at once. */
+  courseOf?(view: View, job: Job): string;
   /** Stores that the job has its turn, unless that is stored already. */
   begin?(job: Job): Promise<unknown>;
   /** Tells people why a job that must finish is stuck. */
@@ -81,40 +82,32 @@ export interface JobRecords<Job> {
   fail(job: Job, error: unknown): Promise<unknown>;
 }
 
-interface RunnerOptions<Job extends QueuedJob, Context> {
-  readonly clock: Clock;
-  readonly logger: Logger;
-  readonly records: JobRecords<Job>;
-  readonly kinds: Readonly<Record<Job["Kind"], JobKind<Context>>>;
-  /** Runs at a job's start. `signal` aborts when the job has ended, or the leadership. */
-  contextOf(job: Job, signal: AbortSignal): Context;
-}
-
 /** A job that this leader works on now. */
 interface Work<Job> {
   /** The job as it was last listed. */
   job: Job;
+  lastCourse: string | undefined;
   readonly ended: AbortController;
   /** Aborts when the job leaves its present course. */
   course: AbortController;
 }
 
-export class JobRunner<Job extends QueuedJob, Context> {
-  readonly #options: RunnerOptions<Job, Context>;
+export class JobRunner<Kind extends StoredKind, Context> {
+  readonly #options: RunnerOptions<Kind, Context>;
   /** By the job's id. */
-  readonly #running = new Map<string, Work<Job>>();
+  readonly #running = new Map<string, Work<JobsByKind[Kind]>>();
   /** Aborted while this manager does not lead. */
   #leading: AbortSignal = AbortSignal.abort();
   #isPaused = false;
 
-  constructor(options: RunnerOptions<Job, Context>) {
+  constructor(options: RunnerOptions<Kind, Context>) {
     this.#options = options;
   }
 
   /** Takes up the stored jobs, and works on them until `leading` is aborted. */
   start(leading: AbortSignal): void {
     this.#leading = leading;
-    const stopWatching = this.#options.records.watch(() => this.#sync());
+    const stopWatching = this.#options.store.onApply(() => this.#sync(), ["job", "volume", "node"]);
     leading.addEventListener("abort", () => {
       stopWatching();
       for (const { ended } of this.#running.values()) ended.abort();
@@ -123,7 +116,7 @@ export class JobRunner<Job extends QueuedJob, Context> {
   }
 
   /** The number of running jobs of this kind, or of all kinds. */
-  count(kind?: Job["Kind"]): number {
+  count(kind?: StoredKind): number {
     return [...this.#running.values()].filter(({ job }) => job.Kind === (kind ?? job.Kind)).length;
   }
 
@@ -141,30 +134,41 @@ export class JobRunner<Job extends QueuedJob, Context> {
   /** Aborts the jobs that have ended or changed their course, and starts waiting ones. */
   #sync(): void {
     if (this.#leading.aborted) return;
-    const queue = this.#options.records.list().sort(byUrgency);
+    const { store, kinds, isUrgent, courseOf } = this.#options;
+    const queue = jobsOfKind(store, Object.keys(kinds) as Kind[]).sort(oldestFirst);
     for (const [id, work] of this.#running) {
       const job = queue.find(({ ID }) => ID === id);
-      if (!job) work.ended.abort();
-      else if (job.Course !== work.job.Course) work.course.abort();
-      work.job = job ?? work.job;
+      if (!job) {
+        work.ended.abort();
+        continue;
+      }
+      const course = courseOf?.(store, job);
+      if (course !== work.lastCourse) work.course.abort();
+      work.job = job;
+      work.lastCourse = course;
     }
     if (this.#isPaused) return;
-    for (const job of queue) {
-      const mayStart = job.IsUrgent || this.count(job.Kind) < this.#kindOf(job).maxAtOnce;
+    const urgent = queue.filter((job) => isUrgent?.(store, job));
+    for (const job of [...urgent, ...queue]) {
+      const mayStart = urgent.includes(job) || this.count(job.Kind) < this.#kindOf(job).maxAtOnce;
       if (mayStart && !this.#running.has(job.ID)) void this.#run(job);
     }
   }
 
-  #kindOf(job: Job): JobKind<Context> {
-    const name: Job["Kind"] = job.Kind;
-    return this.#options.kinds[name];
+  #kindOf(job: JobsByKind[Kind]): JobKind<Context> {
+    return this.#options.kinds[job.Kind as Kind];
   }
 
   /** An aborted job stores no failure, because it was cancelled or the next leader takes it up. */
-  async #run(job: Job): Promise<void> {
-    const { clock, logger, records, contextOf } = this.#options;
+  async #run(job: JobsByKind[Kind]): Promise<void> {
+    const { store, clock, logger, contextOf, courseOf, fail } = this.#options;
     const kind = this.#kindOf(job);
-    const work = { job, ended: new AbortController(), course: new AbortController() };
+    const work = {
+      job,
+      lastCourse: courseOf?.(store, job),
+      ended: new AbortController(),
+      course: new AbortController(),
+    };
     const { signal } = work.ended;
     this.#running.set(job.ID, work);
     let run: unknown;
@@ -173,7 +177,7 @@ export class JobRunner<Job extends QueuedJob, Context> {
       await this.#takeSteps(work, run);
     } catch (error) {
       if (!signal.aborted) {
-        await records.fail(job, error).catch((refusal: unknown) =>
+        await fail(job, error).catch((refusal: unknown) =>
           logger.log("debug", "the failure of a job was not stored", { error: messageOf(refusal) })
         );
       }
@@ -186,14 +190,14 @@ export class JobRunner<Job extends QueuedJob, Context> {
   }
 
   /** @throws the error that ends the job */
-  async #takeSteps(work: Work<Job>, run: unknown): Promise<void> {
-    const { clock, records } = this.#options;
+  async #takeSteps(work: Work<JobsByKind[Kind]>, run: unknown): Promise<void> {
+    const { clock, begin, noteProblem } = this.#options;
     const kind = this.#kindOf(work.job);
     while (!work.ended.signal.aborted) {
       work.course = new AbortController();
       const signal = AbortSignal.any([work.ended.signal, work.course.signal]);
       try {
-        await records.begin?.(work.job);
+        await begin?.(work.job);
         await kind.steps.take(run, signal);
         if (!signal.aborted) return;
       } catch (error) {
@@ -203,15 +207,14 @@ export class JobRunner<Job extends QueuedJob, Context> {
         if (signal.aborted) continue;
         if (mayFail) throw error;
         // A refused write must not end the job. The next attempt stores the problem again.
-        await records.noteProblem?.(work.job, messageOf(error)).catch(() => {});
+        await noteProblem?.(work.job, messageOf(error)).catch(() => {});
         await sleep(clock, kind.retryMs ?? STUCK_RETRY_MS, signal).catch(() => {});
       }
     }
   }
 }
 
-/** Sorts urgent jobs first, and then the oldest first. */
-function byUrgency(a: QueuedJob, b: QueuedJob): number {
-  return Number(b.IsUrgent ?? false) - Number(a.IsUrgent ?? false) ||
-    compareText(a.StartedAt, b.StartedAt) || compareText(a.ID, b.ID);
+function oldestFirst(a: StoredJob, b: StoredJob): number {
+  return compareText(a.StartedAt ?? a.CreatedAt, b.StartedAt ?? b.CreatedAt) ||
+    compareText(a.ID, b.ID);
 }

@@ -1,8 +1,9 @@
 /** Notices the jobs whose calls to nodes do not advance. It lives as long as one leadership. */
 import type { Clock } from "../../base/clock.ts";
 import type { CallWatch } from "../../model/calls/call_node.ts";
-import { type Job, type Silence, STALL_MS } from "../../model/job.ts";
+import { type Job, STALL_MS } from "../../model/job.ts";
 import { timeText } from "../../model/meta.ts";
+import type { Silence } from "../../model/stored_job.ts";
 
 /** A call that begins this soon after a failed one is a retry, and so is no progress. */
 const RETRY_GAP_MS = 30_000;

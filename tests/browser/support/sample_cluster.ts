@@ -7,6 +7,8 @@ import { clusterOf } from "@/src/model/view.ts";
 import type { PageWorld } from "./page_world.ts";
 import type { Page } from "playwright-core";
 import { filterValues } from "@/src/base/records.ts";
+import { putJob } from "@/src/core/control/jobs.ts";
+import { storeMove } from "@/src/features/volumes/moves/core/move_ends.ts";
 
 const site = (image: string, domain: string, replicas = 1) => ({
   image,
@@ -118,23 +120,28 @@ export async function occupySamples(world: PageWorld): Promise<void> {
       tx.create("volume", {
         ID,
         Places: [{ NodeID: "node1", Filled: true, Users: [{ Slot: `${name}.1`, At }] }],
-        Move: {
-          ID: "m",
-          From: "node1",
-          To: "node2",
-          Phase: "switch",
-          StartedAt: At,
-          Stack: LONG_APP,
-        },
       });
     }
+    storeMove(tx, {
+      ID: "m",
+      Kind: "move",
+      Stack: LONG_APP,
+      StartedAt: At,
+      Sources: [{ ID: "m", From: "node1", Names: folders }],
+      To: "node2",
+      Step: "switch",
+    });
     const Before = { At, Until: At, Parts: [], Services: [], Data: [] };
     if (tx.get("update", "blog")) tx.remove("update", "blog");
-    tx.create("update", {
-      ID: "blog",
-      Settings: {},
-      Job: { ID: "u", Author: "root", Step: "undo", Before, Working: [], Probes: [] },
-    });
+    tx.create("update", { ID: "blog", Settings: {} });
+    const update = {
+      ID: "u",
+      Kind: "update",
+      Stack: "blog",
+      Author: "root",
+      Step: "undo",
+    } as const;
+    putJob(tx, { ...update, Before, Working: [], Probes: [] });
     const BackupRepository = {
       ID: "r",
       URL: "/mnt/nas/backup",

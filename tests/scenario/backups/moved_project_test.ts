@@ -26,7 +26,8 @@ import { planRecovery } from "@/src/features/backups/recovery/core/recovery_plan
 import { putStackBackups } from "@/src/features/backups/records/core/stack_records.ts";
 import { backupOfApp } from "@/src/features/stacks/status/core/protection.ts";
 import type { App } from "@/src/features/stacks/status/core/apps.ts";
-import { jobOfStack } from "@/src/features/backups/records/model/data_job.ts";
+import { dataJobs, jobOfStack } from "@/src/features/backups/records/model/data_job.ts";
+import { updateJobOf } from "@/src/features/updates/job/model/update.ts";
 
 const MOUNTS = ["./files:/files", "$PWD/db:/db", "./conf:/conf:ro", "bound:/bound"];
 const PARTS = ["bound", "conf", "db", "files"];
@@ -129,7 +130,7 @@ Deno.test("the restore of a moved folder takes the app's snapshots of its old pa
 
   const context = rehearsal(store, 0);
   perform(context, "volume.start-job", { name: files, kind: "restore", nodeId, parts });
-  const [job] = context.tx.all("job");
+  const [job] = dataJobs(context.tx);
   const stored = [db, files].map((name) => job!.Parts.find(({ Name }) => Name === name)!);
   assert.deepEqual(
     stored.map(({ Snapshot, SavedAs }) => [Snapshot, SavedAs]),
@@ -167,7 +168,7 @@ Deno.test("a rollback with the data after a move uses today's folders", async ()
   world.change((tx) => tx.create("update", { ID: "shop", Settings: {}, Checkpoint }));
   const context = rehearsal(world.store, 0);
   perform(context, "update.roll-back", { name: "shop" });
-  const job = context.tx.get("update", "shop")!.Job!;
+  const job = updateJobOf(context.tx, "shop")!;
   const { parts } = sharesOfJob(job, 0)[0]!.request;
   assert.deepEqual(parts.map(({ name }) => name).sort(), shop.pathsIn("shop2").slice(2));
   assert.deepEqual(parts.map(({ savedAs }) => savedAs).sort(), shop.pathsIn("shop").slice(2));

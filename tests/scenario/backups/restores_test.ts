@@ -18,6 +18,7 @@ import { DataCluster } from "../../support/data_cluster.ts";
 import { dropJobs } from "@/src/features/volumes/jobs/core/drop_jobs.ts";
 import { FORMAT } from "@/src/model/upgrade/format.ts";
 import { levelsFor } from "@/src/model/upgrade/levels.ts";
+import { findDataJob } from "@/src/features/backups/records/model/data_job.ts";
 
 const DAY_MS = 24 * 3_600_000;
 const THREE = ["n1", "n2", "n3"];
@@ -44,7 +45,7 @@ class Cluster extends DataCluster {
   backUp(wish: { name?: string; nodeId?: string; scheduled?: boolean } = {}): void {
     const { name = "data" } = wish;
     const { id } = this.perform("volume.start-job", { ...wish, name, kind: "backup" });
-    const parts = this.store.get("job", id)?.Parts;
+    const parts = findDataJob(this.store, id)?.Parts;
     if (!parts) return;
     const Node = parts[0]!.NodeID;
     const Names = parts.map(({ Name }) => Name);

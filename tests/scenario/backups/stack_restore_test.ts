@@ -23,6 +23,7 @@ import { SHOP, shopFile, stackDataWorld } from "../volumes/stack_data_world.ts";
 import { advanceOperations } from "@/src/features/stacks/operations/core/records.ts";
 import { sentenceOf } from "@/src/features/history/core/sentence.ts";
 import { newsOf } from "@/src/features/history/core/news.ts";
+import { findDataJob } from "@/src/features/backups/records/model/data_job.ts";
 
 const once = (image: string) => ({ image, deploy: { restart_policy: { condition: "none" } } });
 const SERVERS = ["shop_app", "shop_db", "shop_web"];
@@ -351,7 +352,7 @@ Deno.test("a restore that 0.3.0 has left stuck for room is finished by one with 
   await world.run();
   // That release removed the services at once, and noted no past.
   world.write((tx) => {
-    const { Past: _, ...job } = tx.get("job", world.job()!.ID)!;
+    const { Past: _, ...job } = findDataJob(tx, world.job()!.ID)!;
     tx.update("job", job);
     for (const { ID } of [...tx.all("service")]) tx.remove("service", ID);
   });

@@ -72,7 +72,7 @@ Deno.test("a reader of a single file starts again, to see the restored file", as
   using world = await withMounts([DATA], [`${DATA}:/a:ro`], { [DATA]: { birth: "" } });
   const [tool] = world.store.tasksOfService(world.store.byName("service", "tool_main")!.ID);
   await world.ask(`${SHOP}/update`);
-  await world.pass(90, () => world.state()!.Job?.Step === "undo");
+  await world.pass(90, () => world.job()?.Step === "undo");
   assert.ok(mustLeaveData(world.store, tool!));
 });
 
@@ -163,7 +163,7 @@ Deno.test("a schedule and Git skip an update with uncovered data, until that is 
   assert.match(world.told(), skipped);
   await assert.rejects(world.deploy(world.file, { Repo: "apps" }), skipped);
   await world.ask(`${SHOP}/update/settings`, { Exclude: ["/nas/films"] });
-  await world.pass(130, () => world.state()!.Job);
+  await world.pass(130, () => world.job());
   assert.equal(await world.ended(), "updated");
   assert.deepEqual(world.state()!.Last!.Uncovered, [{ Name: "/nas/films", Reason: "excluded" }]);
 });

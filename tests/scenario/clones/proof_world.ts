@@ -12,6 +12,7 @@ import { timeText } from "@/src/model/meta.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import { isTerminal } from "@/src/model/tasks/task_state.ts";
 import { MEMORY_BYTES, SHOP, stackDataWorld } from "../volumes/stack_data_world.ts";
+import { jobsOfKind } from "@/src/model/job.ts";
 
 export async function proofWorld() {
   const base = await stackDataWorld();
@@ -79,7 +80,7 @@ export async function proofWorld() {
       await clock.advance(hours * 3_600_000);
       await world.lead();
     },
-    proof: () => [...store.all("job")].find(({ Kind }) => Kind === "proof"),
+    proof: () => jobsOfKind(store, ["proof"]).at(0),
     /** Waits for the end of the running proof, and for the removal of its clone. */
     async ended(): Promise<ProofResult> {
       await world.pass(900, () => !world.proof() && world.remains().length === 0);

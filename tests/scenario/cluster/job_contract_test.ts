@@ -18,13 +18,11 @@ const SETTLE_SECONDS = 8;
 /** How long nodes do not answer after a power cut, although a manager leads again. */
 const BOOT_SECONDS = 4;
 
-/** The steps of the open jobs. Failovers and operations are in no list of jobs. */
+/** The steps of the open jobs. Operations are in no list of jobs. */
 function openSteps(view: View): string[] {
-  const places = [...view.all("volume")].flatMap(({ Places }) => Places);
   const operations = [...view.all("operation")].filter(({ Result }) => Result === "running");
   return [
     ...runningJobs(view).map(({ Kind, Step }) => `${Kind}: ${Step}`),
-    ...places.filter(({ Adopting }) => Adopting).map(() => "failover: adopting"),
     ...operations.map(({ Kind, Services }) => `${Kind}: ${Services.map(({ State }) => State)}`),
   ];
 }
@@ -45,6 +43,8 @@ async function finalState(job: JobCase, point: string, seconds = MAX_SECONDS): P
   await pass(job, SETTLE_SECONDS);
   assert.deepEqual(openSteps(store), [], point);
   assert.deepEqual([...store.all("volume")].filter(reservationOf), [], point);
+  const places = [...store.all("volume")].flatMap(({ Places }) => Places);
+  assert.deepEqual(places.filter(({ Adopting }) => Adopting), [], point);
   assert.deepEqual([...store.all("service")].filter(({ Hold }) => Hold), [], point);
   return job.state();
 }
@@ -135,7 +135,7 @@ for (const [name, contract] of Object.entries(JOB_CASES)) {
         const held = await holdAt(job, point);
         const path = `/fleet/stacks/${contract.stack ?? "shop"}/jobs/cancel`;
         const outcomes = await job.world.ask<CancelOutcome[]>(path, {});
-        assert.equal(outcomes.length, contract.cancelled ? 1 : 0, point);
+        assert.equal(outcomes.length, contract.isUnlisted ? 0 : 1, point);
         const isCancelled = outcomes[0]?.Outcome === "cancelled";
         // A cancelled job must end although its node never answers.
         if (!isCancelled || !point.includes("/ node")) held.resolve();

@@ -32,8 +32,9 @@ export interface JobContract {
   readonly done: string;
   /** The state after a new leader or a power cut, if the job may then give up. */
   readonly interrupted?: RegExp;
-  /** The state after a cancellation. A job without it is in no list, and cannot be cancelled. */
+  /** The state after a cancellation. A job without it cannot be cancelled. */
   readonly cancelled?: RegExp;
+  readonly isUnlisted?: boolean;
   /** The refusal of the second job. Without it, both jobs must end. */
   readonly busy?: RegExp;
   /** The stack that has the job, if that is not `shop`. */
@@ -273,5 +274,6 @@ export const JOB_CASES: Readonly<Record<string, JobContract>> = {
   "a restart": {
     setUp: onApp({ start: restart, startSecond: restart, state: appText }),
     done: "version 1 on data of 1 with all rows",
+    isUnlisted: true,
   },
 };

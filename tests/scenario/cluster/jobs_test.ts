@@ -9,6 +9,7 @@ import type { Person } from "@/src/model/access/person.ts";
 import { makeTask } from "../../support/make_task.ts";
 import { SHOP, stackDataWorld } from "../volumes/stack_data_world.ts";
 import { shopFile, withShop } from "../updates/update_world.ts";
+import { putJob } from "@/src/core/control/jobs.ts";
 
 const MINUTE = 60_000;
 const DORA: Person = { id: "dora", name: "dora", role: "deployer", stacks: ["shop"] };
@@ -28,7 +29,7 @@ Deno.test("an update reserves its data until it ends", async () => {
   const db = () => world.store.get("volume", "shop_db")!;
   world.push(9);
   await world.ask(`${SHOP}/update`);
-  await world.pass(60, () => world.state()?.Job?.Step === "judge");
+  await world.pass(60, () => world.job()?.Step === "judge");
   assert.deepEqual(db().Reserved?.Kind, "update");
   const volume = "/fleet/volumes/shop_db";
   for (const path of [`${volume}/reset`, `${volume}/cancel-job`, `${SHOP}/backup`]) {
@@ -48,11 +49,9 @@ Deno.test("the schema keeps all of a stored deployment, and a damaged one change
   world.push(2);
   world.hangsAt = "copy";
   await world.deploy(shopFile("app:latest", { environment: { A: "b" } }), { Safe: true });
-  const job = world.state()!.Job!;
+  const job = world.job()!;
   assert.deepEqual(heldDeployment(job), JSON.parse(job.Wish!));
-  world.write((tx) =>
-    tx.update("update", { ...world.state()!, Job: { ...job, Wish: '{"name":1}' } })
-  );
+  world.write((tx) => putJob(tx, { ...job, Wish: '{"name":1}' }));
   world.lead();
   assert.deepEqual([await world.ended(), world.runs()], ["unchanged", 1]);
 });
@@ -93,7 +92,7 @@ Deno.test("an update and its deployment are one job, whose way back must finish"
   using world = await withShop();
   world.push(2);
   await world.ask(`${SHOP}/update`);
-  await world.pass(60, () => world.state()?.Job?.Step === "judge");
+  await world.pass(60, () => world.job()?.Step === "judge");
   world.hangsAt = "replace";
   assert.match(await cancel(world), /^Cancelled the update of shop: the stack goes back.*$/);
   await world.pass(240);

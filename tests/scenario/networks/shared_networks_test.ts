@@ -26,8 +26,9 @@ import { moveLines } from "@/src/features/volumes/moves/core/stack_move_lines.ts
 import { DataCluster } from "../../support/data_cluster.ts";
 import { assignmentsOf } from "@/src/core/dispatcher/assignments.ts";
 import { Transaction } from "@/src/core/store/transaction.ts";
-import type { StackUpdates } from "@/src/features/updates/job/model/update.ts";
+import type { Job } from "@/src/features/updates/job/model/update.ts";
 import type { ClosedApp } from "@/src/model/calls/session.ts";
+import { putJob } from "@/src/core/control/jobs.ts";
 
 const Labels = { "com.docker.stack.namespace": "news" };
 const Subnets = [{ Subnet: "172.18.0.0/16", Gateway: "172.18.0.1" }];
@@ -290,7 +291,7 @@ Deno.test("the nodes on a closed app's networks learn where it can be reached", 
   const told = (nodeId: string): ClosedApp | undefined => {
     // Only the existence of the update's job matters here.
     const tx = new Transaction(cluster.store, cluster.nowMs);
-    tx.create("update", { ID: "news", Settings: {}, Job: {} } as StackUpdates);
+    putJob(tx, { ID: "u", Kind: "update", Stack: "news" } as Job);
     tx.update("service", { ...service(), Hold: "closed" });
     const item = assignmentsOf(tx, nodeId).get("closed/news");
     return item?.kind === "closed" ? item.app : undefined;

@@ -17,6 +17,7 @@ import { problems as volumeProblems } from "@/src/features/volumes/core/problems
 import { isProblem } from "@/src/model/problem.ts";
 import { timeText } from "@/src/model/meta.ts";
 import { FREE, on, Project, type Services, SHOP } from "./project_cluster.ts";
+import { moveJobs } from "@/src/features/volumes/moves/move_job.model.ts";
 
 const MINUTE_MS = 60_000;
 const WEB: Services = { web: "" };
@@ -53,7 +54,7 @@ class App extends Project {
 
   /** The targets of the running moves, each once. */
   moves(): string {
-    return [...new Set([...this.store.all("volume")].flatMap(({ Move }) => Move?.To ?? []))].join();
+    return [...new Set(moveJobs(this.store).map(({ To }) => To))].join();
   }
 
   /** What `fleet node drain` says about the node. */

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { stackRestorer } from "@/src/features/stacks/deploy/core/restore_stack.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { type Files, STACK, World } from "./world.ts";
+import { updateJobOf } from "@/src/features/updates/job/model/update.ts";
 
 const FILE = `# The shop
 services:
@@ -187,7 +188,7 @@ Deno.test("a terminal and the editor are offered the safe update if there is dat
   const later = (text: string) => text.replace("1.1", "1.2");
   const text = await world.fleet("stack edit -d shop", { types: "\ny\n", edit: later });
   assert.match(text, /Checkpoint[^]*does not change the files in .*shop: fleet up/);
-  assert.equal(world.store.get("update", "shop")?.Job?.Step, "prepare");
+  assert.equal(updateJobOf(world.store, "shop")?.Step, "prepare");
 
   await using stateless = await running({ "compose.yaml": "services: {web: {image: 'app:1'}}" });
   stateless.write({ "compose.yaml": "services: {web: {image: 'app:2'}}" });

@@ -5,6 +5,7 @@ import { MACHINE_LABEL } from "@/src/model/containers/bind_settings.ts";
 import { RULES_LABEL } from "@/src/model/stacks/compose_labels.ts";
 import { DataCluster } from "../../support/data_cluster.ts";
 import { OWN_LEVELS } from "@/src/model/upgrade/format.ts";
+import { moveJobs, movingNames } from "@/src/features/volumes/moves/move_job.model.ts";
 
 export type Services = Readonly<Record<string, string>>;
 
@@ -68,10 +69,10 @@ export class Project extends DataCluster {
   }
 
   async finishMoves(result: { Problem?: string } = {}): Promise<void> {
-    for (const { ID, Move } of [...this.store.all("volume")]) {
-      if (Move && !result.Problem) this.put(Move.To, ID);
+    for (const job of result.Problem ? [] : moveJobs(this.store)) {
+      for (const name of movingNames(job)) this.put(job.To, name);
     }
-    for (const id of new Set([...this.store.all("volume")].flatMap(({ Move }) => Move?.ID ?? []))) {
+    for (const { ID: id } of moveJobs(this.store)) {
       this.perform("volume.progress", { id, move: { Phase: "switch" } });
       await this.settleWithAgents();
       this.perform("volume.moved", { id, result });

@@ -96,7 +96,7 @@ Deno.test("only the service that fails with its edit too comes back on the copy"
 Deno.test("all services get their copies if the failing one has no edit", async () => {
   using shop = await project();
   await shop.up(2, WITHOUT_BOB);
-  await shop.world.pass(60, () => shop.world.state()?.Job?.Step === "judge");
+  await shop.world.pass(60, () => shop.world.job()?.Step === "judge");
   shop.world.crashes = (task) =>
     task.ServiceAnnotations!.Name === "shop_app" && shop.seen().users === "ann";
   await assertBack(shop.world);
@@ -106,7 +106,7 @@ Deno.test("all services get their copies if the failing one has no edit", async 
 Deno.test("a way back that fails with the copies too ends as failed", async () => {
   using shop = await project();
   await shop.up(2, { users: "ann", page: "new" });
-  await shop.world.pass(60, () => shop.world.state()?.Job?.Step === "judge");
+  await shop.world.pass(60, () => shop.world.job()?.Step === "judge");
   shop.world.crashes = (task) => task.ServiceAnnotations!.Name === "shop_app";
   assert.equal(await verdictOnWayBack(shop.world), "failed");
 });

@@ -14,6 +14,7 @@ import type { View } from "@/src/model/view.ts";
 import { sentenceOf } from "@/src/features/history/core/sentence.ts";
 import { historyEntriesOfDeployment } from "@/src/features/stacks/deploy/core/events.ts";
 import { lastUndoneImages } from "@/src/features/stacks/images/core/undone_images.ts";
+import { updateJobs } from "@/src/features/updates/job/model/update.ts";
 
 const SHOP = "/fleet/stacks/shop";
 const DAY = 24 * 3_600_000;
@@ -28,8 +29,7 @@ const isWhole = (world: World, version: number) =>
     schema: version,
     rows: world.acknowledged,
   }]);
-const atStep = (world: World, step: string) =>
-  world.pass(60, () => world.state()?.Job?.Step === step);
+const atStep = (world: World, step: string) => world.pass(60, () => world.job()?.Step === step);
 const failAt = (world: World, step: string, kind: "invalid" | "unavailable") =>
   world.before = (what) => {
     if (what === step) throw new FleetError(kind, "the disk fails");
@@ -98,7 +98,7 @@ Deno.test("an undone update is one problem with the log, until the next version"
   await update(world, 9);
   await world.pass(
     900,
-    () => (assert.deepEqual(world.state()?.Job ? world.problems() : [], []), !world.state()?.Job),
+    () => (assert.deepEqual(world.job() ? world.problems() : [], []), !world.job()),
   );
   await world.pass(8);
   assert.deepEqual(world.problems().map(({ Kind }) => Kind), ["update-failed"]);
@@ -193,7 +193,7 @@ Deno.test("a cancel during the trial goes back, and a stuck way back stays close
 
   failAt(world, "replace", "invalid");
   await update(world, 9);
-  await world.pass(900, () => world.state()!.Job!.Problem);
+  await world.pass(900, () => world.job()!.Problem);
   await world.ask(`${SHOP}/cancel`);
   assert.deepEqual([await world.ended(), [...world.store.all("service")]], ["failed", []]);
 });
@@ -261,7 +261,7 @@ Deno.test("a rollback with the data gives up the later rows, and one without it 
   await assert.rejects(world.ask(`${SHOP}/update/undo`, {}, dora), /may only change/);
   await assert.rejects(world.ask(`${SHOP}/update`, {}, dora), /may only change/);
   await world.ask(`${SHOP}/update/undo`, {}, { ...dora, stacks: ["shop"] });
-  await world.pass(60, () => !world.state()!.Job);
+  await world.pass(60, () => !world.job());
   assert.deepEqual(world.data, { schema: 1, rows });
   assert.deepEqual([await world.ended(), world.runs()], ["rolled-back", 1]);
   assert.match(historyText(world.store), /version 3 is a rollback by ann/);
@@ -281,7 +281,7 @@ Deno.test("a rollback with the data keeps a login that came after the update", a
   const spec = { ...Spec, Labels };
   await world.backend.call("service.update", { id: ID, version: Version.Index, spec });
   await world.ask(`${SHOP}/update/undo`);
-  await world.pass(60, () => !world.state()!.Job);
+  await world.pass(60, () => !world.job());
   assert.deepEqual([await world.ended(), world.runs()], ["rolled-back", 1]);
   assert.deepEqual(servedDomains(world.store, "shop_app")[0]?.Logins, [login]);
 });
@@ -352,7 +352,7 @@ Deno.test("a schedule takes the newest image that is old enough, and no failed o
   await world.ask(`${SHOP}/update/settings`, { Schedule: "0 * * * *" });
   const after = async (days: number) => {
     world.clock.work(days * DAY);
-    await world.pass(61, () => world.state()!.Job);
+    await world.pass(61, () => world.job());
     await world.ended();
     return [world.runs(), world.state()!.Last?.Outcome];
   };
@@ -381,7 +381,7 @@ Deno.test("a schedule starts no container that is stopped at its engine", async 
   for (const expected of [/^undefined$/, /is stopped at the engine/]) {
     world.clock.work(DAY / 20);
     await world.pass(61);
-    assert.equal(world.state()!.Job, undefined);
+    assert.equal(world.job(), undefined);
     assert.match(`${world.state()!.Last?.Failure?.Reason}`, expected);
   }
 });
@@ -405,7 +405,7 @@ Deno.test("schedules go one stack at a time, and obey Watchtower's labels", asyn
   }
   world.push(2);
   const all = () => [...world.store.all("update")];
-  await world.pass(300, () => assert.ok(all().filter(({ Job }) => Job).length < 2));
+  await world.pass(300, () => assert.ok(updateJobs(world.store).length < 2));
   assert.deepEqual(all().filter(({ Last }) => Last).map(({ ID }) => ID).sort(), ["blog", "shop"]);
 });
 
@@ -475,7 +475,7 @@ Deno.test("the way back waits for a name or port that another stack has taken me
     await world.ask(`${SHOP}/cancel`);
     await world.pass(20);
     assert.match(
-      world.state()!.Job?.Problem ?? "",
+      world.job()?.Problem ?? "",
       /(shop_eu_web|outside shop) now has (port 53|the name)/,
     );
     world.write((tx) => tx.remove("service", tx.byName("service", "shop_eu_web")!.ID));

@@ -8,6 +8,7 @@ import { resultText } from "@/src/features/updates/job/model/update_texts.ts";
 import { timeText } from "@/src/model/meta.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import { digest, shopFile, withShop } from "./update_world.ts";
+import { putJob } from "@/src/core/control/jobs.ts";
 
 type World = Awaited<ReturnType<typeof withShop>>;
 
@@ -19,7 +20,7 @@ const said = (world: World) => resultText(lastResult(world.store, world.state()!
 const deployed = (world: World, version: number) =>
   findingsOf(world.store.get("deployment", `shop.${version}`))
     .map(({ Service, Result, Why }) => `${Service}: ${Result}: ${Why}`);
-const isOver = (world: World) => () => !world.state()!.Job;
+const isOver = (world: World) => () => !world.job();
 const converged = (world: World) =>
   world.pass(60, () => world.store.get("deployment", "shop.2")?.Result === "converged");
 
@@ -113,7 +114,7 @@ Deno.test("time without a leader, a node or a container does not count towards t
     world.portsOf = portsOf;
     if (gap === "leader") world.lead();
     await world.pass(13);
-    assert.equal(world.state()!.Job?.Step, "judge", gap);
+    assert.equal(world.job()?.Step, "judge", gap);
     await world.pass(4);
     assert.equal(world.state()!.Last?.Outcome, "updated", gap);
   }
@@ -151,7 +152,7 @@ Deno.test("an exit with 0 fails a version only if the old one ran for longer", a
     await world.pass(60, () => world.runs() === 2);
     for (let round = 0; round < 20 && !isOver(world)(); round++) {
       await world.pass(seconds, isOver(world));
-      if (world.state()!.Job?.Step === "judge") exitWith0(world, "shop_db", seconds * 1_000);
+      if (world.job()?.Step === "judge") exitWith0(world, "shop_db", seconds * 1_000);
     }
     assert.equal(world.state()!.Last?.Outcome, outcome);
   }
@@ -182,9 +183,7 @@ Deno.test("a leader that begins after the timeout waits for the node to come bac
     throw new FleetError("unavailable", "no power");
   };
   const JudgedUntil = timeText(world.clock.now());
-  world.write((tx) =>
-    tx.update("update", { ...world.state()!, Job: { ...world.state()!.Job!, JudgedUntil } })
-  );
+  world.write((tx) => putJob(tx, { ...world.job()!, JudgedUntil }));
   world.lead();
   await world.pass(30);
   world.portsOf = portsOf;
@@ -226,7 +225,7 @@ Deno.test("the new port of a domain may open late", async () => {
     world.push(version);
     await world.deploy(withDomain(81), { Safe: true });
     await world.pass(seconds);
-    assert.equal(world.state()!.Job?.Step, "judge");
+    assert.equal(world.job()?.Step, "judge");
     world.closedPorts.clear();
     world.portsOf = () => ({ Listening: ["80/tcp", "81/tcp"], Exposed: [] });
     assert.equal(await world.ended(), "updated");
@@ -258,7 +257,7 @@ Deno.test("a new variable closes the app only until its health check passes", as
 Deno.test("a crash after the health check undoes a new variable, and keeps every write", async () => {
   using world = await withShop(withMode("a"));
   await world.deploy(withMode("b"), { Safe: true });
-  await world.pass(60, () => world.state()!.Job!.OpenedAt);
+  await world.pass(60, () => world.job()!.OpenedAt);
   const rowsAtOpening = world.data.rows;
   await world.pass(10);
   assert(world.data.rows > rowsAtOpening);

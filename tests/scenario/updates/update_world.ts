@@ -23,6 +23,7 @@ import { JobWatch } from "@/src/roles/manager/job_watch.ts";
 import { recordStalls } from "@/src/features/jobs/record_stalls.leader.ts";
 import { advanceOperations } from "@/src/features/stacks/operations/core/records.ts";
 import { OWN_LEVELS } from "@/src/model/upgrade/format.ts";
+import { updateJobOf } from "@/src/features/updates/job/model/update.ts";
 
 /** Each version of the app is a digit. 2 and 3 work, 5 never listens, 7 answers 500, and 8 and 9 crash. */
 export const digest = (version: number): string => `sha256:${String(version).repeat(64)}`;
@@ -194,6 +195,7 @@ async function updateWorld() {
     /** Runs before each call to the node, and each write of the leader. It may throw. */
     before: (_what: string): void => {},
     state: (stack = "shop") => store.get("update", stack),
+    job: (stack = "shop") => updateJobOf(store, stack),
     runs: (): number | undefined => serving("shop_app") && versionOf(serving("shop_app")!),
     problems: () =>
       listProblems(store, clock.now(), { managers: [] } as never).Problems
@@ -242,9 +244,9 @@ async function updateWorld() {
     },
     /** Returns the outcome of the update that runs, once the app is back. */
     async ended(): Promise<string | undefined> {
-      await world.pass(900, () => !world.state()?.Job);
+      await world.pass(900, () => !world.job());
       await world.pass(8);
-      return world.state()?.Job?.Step ?? world.state()?.Last?.Outcome;
+      return world.job()?.Step ?? world.state()?.Last?.Outcome;
     },
     // deno-lint-ignore no-explicit-any
     async ask<T = any>(path: string, body: unknown = {}, person?: Person): Promise<T> {

@@ -3,7 +3,11 @@ import { FleetError } from "@/src/base/errors.ts";
 import { clusterOf } from "@/src/model/view.ts";
 import { currentDeployment } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import { resultText } from "@/src/features/updates/job/model/update_texts.ts";
-import { pastMigration, rollbackMigration } from "@/src/features/updates/job/core/migration.ts";
+import {
+  jobMigration,
+  pastMigration,
+  rollbackMigration,
+} from "@/src/features/updates/job/core/migration.ts";
 import { shopFile, withShop } from "./update_world.ts";
 import { VALUES_HEADER } from "@/src/api/sight/values.ts";
 import { historyEntriesOfUpdate } from "@/src/features/updates/core/events.ts";
@@ -26,11 +30,15 @@ Deno.test("neither an undo nor a rollback repeats an import, also with a checkpo
   for (const deploy of [{}, { mode: "replicated-job" }]) {
     for (const [version, isOld] of [[7, false], [7, true], [2, false], [2, true]] as const) {
       using world = await updatedTo(version, deploy);
-      await world.pass(60, () => world.state()?.Job?.Step === "judge");
-      const { Before: { Past: _, ...Before }, ...job } = world.state()!.Job!;
+      await world.pass(60, () => world.job()?.Step === "judge");
+      const { Before: { Past: _, ...Before }, ...job } = world.job()!;
       if (isOld) {
-        world.write((tx) => tx.update("update", { ...world.state()!, Job: { ...job, Before } }));
-        world.write((tx) => pastMigration.convert(tx, world.state() as never));
+        world.write((tx) => {
+          tx.remove("job", job.ID);
+          tx.update("update", { ...world.state()!, Job: { ...job, Before } });
+          pastMigration.convert(tx, tx.get("update", "shop") as never);
+          jobMigration.convert(tx, tx.get("update", "shop") as never);
+        });
       }
       if (await world.ended() === "updated") await world.ask(UNDO).then(world.ended);
       assert.deepEqual([world.runs(), world.seen.filter((what) => what === "import").length], [
@@ -56,10 +64,14 @@ Deno.test("a rollback of 0.3.0 that the upgrade has cut off goes on after the mi
   using world = await updatedTo(2);
   await world.ended();
   await world.ask(UNDO);
-  const { StartedAt: _, ...Job } = world.state()!.Job!;
-  world.write((tx) => tx.update("update", { ...world.state()!, Job }));
-  world.write((tx) => rollbackMigration.convert(tx, world.state() as never));
-  assert.ok(world.state()!.Job!.StartedAt);
+  const { StartedAt: _, ...job } = world.job()!;
+  world.write((tx) => {
+    tx.remove("job", job.ID);
+    tx.update("update", { ...world.state()!, Job: { ...job, IsRollback: true } });
+    rollbackMigration.convert(tx, tx.get("update", "shop") as never);
+    jobMigration.convert(tx, tx.get("update", "shop") as never);
+  });
+  assert.ok(world.job()!.StartedAt);
   await world.ended();
   assert.equal(world.runs(), 1);
 });
@@ -67,7 +79,7 @@ Deno.test("a rollback of 0.3.0 that the upgrade has cut off goes on after the mi
 Deno.test("an undo gives no consent to delete files, and goes on once there is room", async () => {
   using world = await updatedTo(9);
   world.disk.kept = "nothing";
-  await world.pass(300, () => world.state()!.Job?.Problem);
+  await world.pass(300, () => world.job()?.Problem);
   assert(world.problems().some(({ Kind }) => Kind === "update-stuck"));
   world.disk.kept = "changes";
   assert.equal(await world.ended(), "undone");
@@ -181,7 +193,7 @@ Deno.test("a rollback that is stuck for room goes on with consent", async () => 
   await world.ended();
   world.before = (what) => void (what === "replace" && (world.disk.kept = "nothing"));
   await world.ask(UNDO);
-  await world.pass(60, () => world.state()!.Job?.Problem);
+  await world.pass(60, () => world.job()?.Problem);
   await world.ask(UNDO, { Overwrite: true });
   assert.deepEqual([await world.ended(), world.runs()], ["rolled-back", 1]);
 });

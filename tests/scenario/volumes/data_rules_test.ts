@@ -5,6 +5,7 @@ import { dueFailovers } from "@/src/core/data/failover/failovers.ts";
 import { timeText } from "@/src/model/meta.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { DataCluster } from "../../support/data_cluster.ts";
+import { moveOf } from "@/src/features/volumes/moves/move_job.model.ts";
 
 const THREE = ["n1", "n2", "n3"];
 const POLICIES = ["stay", undefined] as const;
@@ -307,7 +308,7 @@ Deno.test("the volumes of a stopped service move together", async () => {
   cluster.scale("db", 0);
   await cluster.run();
   cluster.perform("volume.move", { name: "data", to: "n2" });
-  assert.equal(cluster.store.get("volume", "wal")?.Move?.To, "n2");
+  assert.equal(moveOf(cluster.store, "wal")?.To, "n2");
 });
 
 Deno.test("a move gives no replica the data of another", async () => {
@@ -375,7 +376,7 @@ Deno.test("data that a task has left behind comes back together", async () => {
     cluster.setNodeState("n1", "ready");
     await cluster.run();
     cluster.perform("volume.move", { name: "data", from: "n1", to: "n2" });
-    assert.equal(cluster.store.get("volume", "wal")!.Move?.From, "n1", how);
+    assert.equal(moveOf(cluster.store, "wal")?.From, "n1", how);
   }
 });
 
@@ -384,7 +385,7 @@ Deno.test("data that no task has used moves alone", async () => {
   for (const name of ["data", "uploads"]) cluster.put("n2", name);
   await cluster.run();
   cluster.perform("volume.move", { name: "uploads", from: "n2", to: "n1" });
-  assert.equal(cluster.store.get("volume", "data")!.Move, undefined);
+  assert.equal(moveOf(cluster.store, "data"), undefined);
 });
 
 Deno.test("a task names the ways out if the node of its copy is lost during the take-over", async () => {

@@ -12,6 +12,7 @@ import { writeTar } from "@/src/base/tar_stream.ts";
 import type { NodeTree } from "@/src/features/volumes/jobs/data_calls.model.ts";
 import { api } from "../cluster_api.ts";
 import { OWN_LEVELS } from "@/src/model/upgrade/format.ts";
+import { moveOf } from "@/src/features/volumes/moves/move_job.model.ts";
 
 const AT = "2026-11-19T08:00:00.000Z";
 const LEFT_AT = "2026-11-20T08:00:00.000Z";
@@ -241,7 +242,7 @@ Deno.test("left-behind data comes back by a move to the node of its tasks", asyn
   const { code, err } = await fleet(["restore", "--dry-run", `db@${LEFT_AT}`]);
   assert.match(err, /^The data that was left behind in db moves from h1 to h2,/);
   assert.match((await fleet(["restore", `db@${LEFT_AT}`])).err, /add --yes to confirm/);
-  assert.deepEqual([code, store.get("volume", "db")!.Move], [0, undefined]);
+  assert.deepEqual([code, moveOf(store, "db")], [0, undefined]);
 });
 
 Deno.test("left-behind data does not come back under older images than have written it", async () => {

@@ -6,6 +6,7 @@ import { resultLines } from "@/src/base/http/result_lines.ts";
 import { VolumeWork } from "@/src/features/volumes/jobs/volume_work.leader.ts";
 import { MovedData } from "@/src/features/volumes/moves/leader/moved_data.ts";
 import { adoptCopies } from "@/src/features/volumes/standby/leader/adopt_copies.ts";
+import { reservedMove } from "@/src/core/data/jobs/reservation.ts";
 
 const ARR = { arr: "volumes: [/srv/lib:/lib]" };
 const EMPTIES_PLEX =
@@ -214,7 +215,7 @@ Deno.test("a service that reads a part of its app's folder stops for the move, a
   for (const mounts of ["", "logs:/logs"]) {
     const cluster = await withPartReader(mounts);
     const { id: ID } = cluster.perform("volume.move", { name: "/srv/d", to: "n2" });
-    const Names = [...cluster.store.all("volume")].flatMap(({ ID, Move }) => Move ? ID : []).sort();
+    const Names = [...cluster.store.all("volume")].filter(reservedMove).map(({ ID }) => ID).sort();
     assert.deepEqual(Names, mounts ? ["/srv/d", "s_logs"] : ["/srv/d"]);
     cluster.perform("volume.progress", { id: ID, move: { Phase: "switch" } });
     await cluster.run();

@@ -1,6 +1,7 @@
 /** Moves of whole stacks. `tests/lab/volumes` has them on real engines. */
 import assert from "node:assert/strict";
 import { SHOP, shopFile, stackDataWorld } from "./stack_data_world.ts";
+import { moveOf } from "@/src/features/volumes/moves/move_job.model.ts";
 
 const down = () => ({ Status: { State: "down" as const } });
 
@@ -11,7 +12,7 @@ Deno.test("a stack's data switches when all of it is copied, and stays if a part
     world.before.set("h3 data-offer", () => promise);
     assert.equal((await world.ask(`${SHOP}/move`, { Node: "h1" })).Moves.length, 2);
     await world.clock.advance(1_000);
-    assert.equal(world.store.get("volume", "shop_files")!.Move?.Phase, "copy");
+    assert.equal(moveOf(world.store, "shop_files")?.Phase, "copy");
     if (fails) reject(new Error("no"));
     else resolve();
     await world.clock.advance(30_000);
@@ -19,7 +20,7 @@ Deno.test("a stack's data switches when all of it is copied, and stays if a part
       world.homes(name)[0]!.at(-1)
     );
     assert.deepEqual(nodes, fails ? ["3", "2", "2"] : ["1", "1", "1"]);
-    assert([...world.store.all("volume")].every(({ Move }) => !Move));
+    assert([...world.store.all("volume")].every(({ Reserved }) => !Reserved));
   }
 });
 
@@ -34,8 +35,8 @@ Deno.test("a stack stays whole if the data of one node fails after the tasks hav
     await world.ask(`${SHOP}/move`, { Node: "h1" });
     await world.clock.advance(60_000);
     for (const [name, node] of [["shop_db", "node3"], ["shop_files", "node2"]] as const) {
-      const { Places, Move, LastMove } = world.store.get("volume", name)!;
-      assert.deepEqual([Places.map(({ NodeID }) => NodeID), Move], [[node], undefined], call);
+      const { Places, Reserved, LastMove } = world.store.get("volume", name)!;
+      assert.deepEqual([Places.map(({ NodeID }) => NodeID), Reserved], [[node], undefined], call);
       assert.match(LastMove!.Problem!, /disk error/);
     }
     assert.equal(world.seen.includes("h1 replace"), call.includes("replace"));
@@ -54,5 +55,5 @@ Deno.test("a move says what stays, and is refused as a whole for any other obsta
     world.ask(`${SHOP}/move`, { Node: "h1" }),
     /shop_db cannot move: node h3 is down/,
   );
-  assert([...world.store.all("volume")].every(({ Move }) => !Move));
+  assert([...world.store.all("volume")].every(({ Reserved }) => !Reserved));
 });

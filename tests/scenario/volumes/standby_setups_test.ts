@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { statusOf } from "../../support/status.ts";
 import { failoverPlan } from "@/src/features/volumes/standby/core/failover_plans.ts";
 import { dueCopies } from "@/src/features/volumes/standby/core/due_copies.ts";
-import { splitByApp } from "@/src/features/volumes/standby/leader/adopt_copies.ts";
+import { splitByApp } from "@/src/features/volumes/standby/core/failover_job.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";
 import { checkpoints } from "@/src/features/volumes/checkpoints/checkpoint_records.core.ts";
 import { dataAdvice } from "@/src/model/data/data_waits.ts";
@@ -11,6 +11,7 @@ import { RULES_LABEL } from "@/src/model/stacks/compose_labels.ts";
 import { standbyState } from "@/src/core/data/standby/standby_state.ts";
 import { failoverText } from "@/src/model/stacks/standby_words.ts";
 import { Cluster, SHOP } from "./standby_cluster.ts";
+import { reservedMove } from "@/src/core/data/jobs/reservation.ts";
 
 const ON_N2 = "deploy: {placement: {constraints: [node.hostname==n2]}}";
 
@@ -120,7 +121,7 @@ Deno.test("the folder that a project has left holds up neither its standby nor i
   await cluster.prepare();
   assert.deepEqual([cluster.state()["State"], cluster.sets()], ["ready", ["/srv/moved s_db"]]);
   cluster.perform("stack.move", { name: "s", to: "n3" });
-  const moving = [...cluster.store.all("volume")].filter(({ Move }) => Move).map(({ ID }) => ID);
+  const moving = [...cluster.store.all("volume")].filter(reservedMove).map(({ ID }) => ID);
   assert.deepEqual(moving.sort(), ["/srv/moved", "s_db"]);
 });
 

@@ -9,6 +9,7 @@ import { companions } from "../failover/companions.ts";
 import { usersOn } from "../location/node_tasks.ts";
 import { placeOn, slotsWithDataOn } from "../location/places.ts";
 import { projectData, projectOfData } from "../location/project_data.ts";
+import { reservedMove } from "./reservation.ts";
 
 /**
  * The nodes to which a volume can move without harm: they can run the volume's tasks, and no other
@@ -60,7 +61,7 @@ export function moveTarget(view: View, name: string, from: string): Node | undef
     [...view.all("volume")].filter((volume) => placeOn(volume, id)).length;
   // Data that is being moved counts for its destination.
   const projectNodes = projectData(view, projectOfData(view, name, from))
-    .map(({ name, nodeId }) => view.get("volume", name)!.Move?.To ?? nodeId);
+    .map(({ name, nodeId }) => reservedMove(view.get("volume", name))?.To ?? nodeId);
   const lacksProjectData = ({ ID }: Node): number => Number(!projectNodes.includes(ID));
   return moveTargets(view, name, from)
     .sort((a, b) =>

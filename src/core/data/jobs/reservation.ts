@@ -1,7 +1,4 @@
-/**
- * Gives one form to the ways in which a volume's record stores a reservation: as `Reserved`, as
- * `Move`, or until the migration as `Job`.
- */
+/** Reads the reservation of a volume: its `Reserved`, or until the migration its `Job` or `Move`. */
 import { busyWith, type JobName } from "../../../model/job.ts";
 import type { Volume, VolumeMove } from "../../../model/data/volume.ts";
 import type {
@@ -12,26 +9,29 @@ import type {
 import { placeOfSlot } from "../location/places.ts";
 import { serviceOfSlot } from "../location/task_data.ts";
 
-/**
- * `Waits` is set until the job has its turn. Only a restore has `Slots`: the replicas, such as
- * `db.1`, that will use the restored data.
- */
-type Reservation = Omit<JobReservation, "Kind" | "Stack"> & Pick<JobName, "Kind" | "Stack">;
-
 /** The job that the volume is busy with; undefined if there is none. */
-export function reservationOf(volume: Volume | undefined): Reservation | undefined {
+export function reservationOf(volume: Volume | undefined): JobReservation | undefined {
   if (!volume) return undefined;
   if (volume.Reserved) return volume.Reserved;
   if (volume.Job) return reservationOfJob(volume, volume.Job);
   return volume.Move && reservationOfMove(volume.Move);
 }
 
-function reservationOfMove({ ID, StartedAt, Stack, From, To, Phase }: VolumeMove): Reservation {
+/** The reservation, if it is that of a move. `NodeID` is the source, and `Stops` marks the switch. */
+export function reservedMove(volume: Volume | undefined): ReservedMove | undefined {
+  const job = reservationOf(volume);
+  return job?.Kind === "move" ? job as ReservedMove : undefined;
+}
+
+export type ReservedMove = JobReservation & { readonly To: string };
+
+function reservationOfMove({ ID, StartedAt, Stack, From, To, Phase }: VolumeMove): JobReservation {
   return {
     ID,
     Kind: "move",
     StartedAt,
     NodeID: From,
+    To,
     ...(Stack && { Stack }),
     ...(Phase === "switch" && { Stops: [From, To] }),
   };
@@ -52,8 +52,10 @@ export function reservationOfJob(volume: Volume, job: UnconvertedJob): JobReserv
   };
 }
 
-/** A safe update shows as the backup, or the restore, of its checkpoint. */
-export function asVolumeJob({ ID, Kind, Waits, Stops, Slots }: JobReservation): VolumeJob {
+/** A safe update shows as the backup, or the restore, of its checkpoint. A move has its own form. */
+export function asVolumeJob(reservation: JobReservation): VolumeJob | undefined {
+  const { ID, Kind, Waits, Stops, Slots } = reservation;
+  if (Kind === "move") return undefined;
   const runningPhase = Stops ? "stop" : "run";
   const Phase = Waits && !Stops ? "wait" : runningPhase;
   if (Kind !== "update") return { ID, Kind, Phase };

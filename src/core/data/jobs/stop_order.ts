@@ -11,9 +11,8 @@ import type { Task } from "../../../model/tasks/task.ts";
 import { runsAtMostOnce } from "../../../model/tasks/task_endings.ts";
 import { isUp } from "../../../model/tasks/task_restarts.ts";
 import type { View } from "../../../model/view.ts";
-import type { VolumeMove } from "../../../model/data/volume.ts";
 import { whyRuledOut } from "../location/ruled_out.ts";
-import { reservationOf } from "./reservation.ts";
+import { reservationOf, type ReservedMove, reservedMove } from "./reservation.ts";
 import { volumeOffLimits } from "./switching.ts";
 
 /** How often a task that waits for its turn is judged again. */
@@ -23,12 +22,13 @@ export const TURN_POLL_MS = 200;
  * The moves of all data of the service's Compose project that are in their last phase, `switch`, in
  * which tasks must keep off the data. Empty if the service has no dependencies.
  */
-export function projectSwitches(view: View, { Spec }: Service): VolumeMove[] {
+export function projectSwitches(view: View, { Spec }: Service): ReservedMove[] {
   if (dependenciesOf(Spec).length === 0) return [];
   const project = projectOf(Spec);
   if (!project) return [];
   return [...view.all("volume")]
-    .flatMap(({ Move }) => Move?.Phase === "switch" && Move.Stack === project ? [Move] : []);
+    .flatMap((volume) => reservedMove(volume) ?? [])
+    .filter(({ Stops, Stack }) => Stops && Stack === project);
 }
 
 /** Caches the dependencies, so an instance is only valid for one state of the store. */
@@ -92,7 +92,7 @@ export class StopOrder {
     // The order leaves out the tasks of Swarm's job modes, and tasks that would not start again.
     if (!this.#runs(task) || task.JobIteration || runsAtMostOnce(service.Spec)) return false;
     return this.#mustStop(service, task) ||
-      projectSwitches(this.#view, service).some(({ From, To }) => {
+      projectSwitches(this.#view, service).some(({ NodeID: From, To }) => {
         const target = this.#view.get("node", To);
         return From === task.NodeID && target && !whyRuledOut(this.#view, task, target);
       });

@@ -10,7 +10,7 @@ import { isStopped } from "./backup_state.ts";
 import { placeOfSlot, placeOn } from "../location/places.ts";
 import { foldersReadInPart } from "../location/project_folders.ts";
 import { isOutsideReader } from "../location/readers.ts";
-import { reservationOf } from "./reservation.ts";
+import { reservationOf, reservedMove } from "./reservation.ts";
 import { dataOf } from "../location/task_data.ts";
 import { isLeftBehind } from "../location/outdated_task.ts";
 
@@ -27,7 +27,7 @@ export function volumeOffLimits(view: View, task: Task): Volume | undefined {
   }
   return foldersReadInPart(view, task).map((name) => view.get("volume", name)!)
     .find((volume) =>
-      isFailingOver(view, volume, task) || (volume.Move && isStopped(volume, task))
+      isFailingOver(view, volume, task) || (reservedMove(volume) && isStopped(volume, task))
     );
 }
 

@@ -15,6 +15,7 @@ import { dataNote } from "../waits/data_flaws.ts";
 import { waitsForData } from "../waits/reasons.ts";
 import { Transaction } from "../../store/transaction.ts";
 import type { Lapse } from "../../../model/data/lease.ts";
+import { reservedMove } from "../jobs/reservation.ts";
 
 Deno.test("a task returns to the node with its data, also when others are emptier", () => {
   const world = new VolumeWorld("h1", "h2", "h3");
@@ -197,7 +198,7 @@ Deno.test("volumes that the same tasks use move together, and to a node that may
   );
   const { id: move, to } = world.call("volume.move", { name: "data" });
   assert.equal(to, right);
-  const moving = [...world.store.all("volume")].filter(({ Move }) => Move).map(({ ID }) => ID);
+  const moving = [...world.store.all("volume")].filter(reservedMove).map(({ ID }) => ID);
   assert.deepEqual(moving.sort(), ["config", "data"]);
   assert.equal(world.call("volume.moved", { id: move, result: {} }), true);
   assert.equal(world.call("volume.moved", { id: move, result: {} }), false);

@@ -19,7 +19,7 @@ import { whyRuledOut } from "../location/ruled_out.ts";
 import { serviceOfSlot } from "../location/task_data.ts";
 import { siblingsOf, wouldShareDatabase } from "../location/siblings.ts";
 import type { Whereabouts } from "../location/whereabouts.ts";
-import { reservationOf } from "../jobs/reservation.ts";
+import { reservationOf, reservedMove } from "../jobs/reservation.ts";
 import { clockText, moveCommand, nameOfNode, nameOfPlace, risky } from "./phrases.ts";
 import { withWaysOut } from "./loss_advice.ts";
 
@@ -74,13 +74,14 @@ const isUnusedProjectFolder = ({ view, task, blocked, place }: Waiting): boolean
 
 /** Explains why a task waits for data that is being moved, backed up or restored, or fails over. */
 export function waitsForWork(view: View, volume: Volume): Wait {
-  const { ID, Move, Places } = volume;
+  const { ID, Places } = volume;
+  const move = reservedMove(volume);
   const heldUp = waitsForStranger(view, volume);
   if (heldUp) return heldUp;
   const isFailingOver = Places.some(({ Adopting }) => Adopting);
   const work = isFailingOver ? "copy" : reservationOf(volume)?.Kind ?? "move";
-  const Problem = Move?.Phase === "switch"
-    ? `waits for ${dataTitle(ID)}, which is being moved to ${nameOfNode(view, Move.To)}`
+  const Problem = move?.Stops
+    ? `waits for ${dataTitle(ID)}, which is being moved to ${nameOfNode(view, move.To)}`
     : `waits for the ${work} of ${dataTitle(ID)}`;
   return { Kind: "data-busy", Problem };
 }

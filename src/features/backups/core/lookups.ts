@@ -4,7 +4,7 @@ import type {
   StackBackupFacts,
 } from "@/src/features/volumes/inventory/core/backup_lookups.ts";
 import { volumeBackupCheck } from "../records/model/volume_backup_check.ts";
-import { jobOfStack } from "../records/model/data_job.ts";
+import { findDataJob, jobOfStack } from "../records/model/data_job.ts";
 import {
   lastBackupLacks,
   newestBackup,
@@ -32,7 +32,7 @@ export const lookups: BackupLookups = {
   lacks: lastBackupLacks,
   knowsStack: (view, stack) => (view.get("backup", stack) ?? jobOfStack(view, stack)) !== undefined,
   progressOf(view, jobId) {
-    const { Bytes, Replacing, Problem } = view.get("job", jobId) ?? {};
+    const { Bytes, Replacing, Problem } = findDataJob(view, jobId) ?? {};
     return {
       ...(Bytes !== undefined && { Bytes }),
       ...(Replacing && { Replacing }),

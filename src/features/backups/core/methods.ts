@@ -31,7 +31,7 @@ import {
 import type { Inventory, RepositoryCheck } from "../records/model/repository_check.ts";
 import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
 import type { Blank } from "@/src/model/data/blank_data.ts";
-import type { JobChange, StackJob } from "../records/model/data_job.ts";
+import { findDataJob, type JobChange, type StackJob } from "../records/model/data_job.ts";
 import { endJob } from "../jobs/core/job_ends.ts";
 import { storeJob, withChange } from "../jobs/core/job_records.ts";
 import { putStackBackups } from "../records/core/stack_records.ts";
@@ -201,7 +201,7 @@ export const methods: Handlers<keyof Methods> = {
     return null;
   },
   "job.progress"(context, { id, change, stopped }) {
-    const job = context.tx.get("job", id);
+    const job = findDataJob(context.tx, id);
     if (job?.Kind === "restore") advanceRestore(context, job, change);
     else if (job) storeJob(context.tx, withChange(job, change, context.nowMs), stopped);
     return null;

@@ -12,7 +12,12 @@ import { noteFailure, type VolumeWork } from "@/src/features/volumes/jobs/volume
 import type { RecordSeal } from "../records/model/stack_backup.ts";
 import type { readProject } from "@/src/core/stack/load/pasted_project.ts";
 import type { ArgsOf } from "@/src/model/calls/node_call.ts";
-import type { CloneKind, DataJob, JobChange } from "../records/model/data_job.ts";
+import {
+  type CloneKind,
+  type DataJob,
+  findDataJob,
+  type JobChange,
+} from "../records/model/data_job.ts";
 import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
 import type { JobKind } from "@/src/roles/manager/job_runner.ts";
 
@@ -88,7 +93,7 @@ export function stepContext(run: JobRun, id: string, tidy: StepContext["tidy"]):
     tidy,
     job() {
       run.signal.throwIfAborted();
-      const job = run.store.get("job", id);
+      const job = findDataJob(run.store, id);
       if (!job) throw new FleetError("canceled", "the job has ended");
       return job;
     },

@@ -21,9 +21,9 @@ import type { CallWatch } from "@/src/model/calls/call_node.ts";
 import { REPAIR } from "../records/model/damage_words.ts";
 import { currentCheck } from "../records/model/repository_check.ts";
 import { removeOldBackups } from "./remove_old_backups.ts";
-import type { DataJob } from "../records/model/data_job.ts";
+import { type DataJob, findDataJob } from "../records/model/data_job.ts";
 import { jobTitle } from "@/src/model/job.ts";
-import { type JobRecords, JobRunner } from "@/src/roles/manager/job_runner.ts";
+import { JobRunner } from "@/src/roles/manager/job_runner.ts";
 import { namesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import { backupJob } from "../save/leader/backup_steps.ts";
 import { checkJob } from "./check_snapshot.ts";
@@ -41,7 +41,7 @@ const WAIT_POLL_MS = 2_000;
 export class VolumeBackups {
   readonly #work: VolumeWork;
   readonly #tools: StackTools;
-  readonly #runner: JobRunner<DataJob, StepContext>;
+  readonly #runner: JobRunner<DataJob["Kind"], StepContext>;
   /** Aborted when this node stops being the leader. */
   #leading: AbortSignal = AbortSignal.abort();
   /**
@@ -68,40 +68,36 @@ export class VolumeBackups {
     this.#saveState = saveState;
     this.#work = work;
     this.#tools = tools;
-    const cloneKinds = controlFeatures(work.options.store)
-      .find(({ dataJobKinds }) => dataJobKinds)!.dataJobKinds!;
-    this.#runner = new JobRunner<DataJob, StepContext>({
-      clock: work.options.clock,
-      logger: work.options.logger,
+    const { store, clock, logger, perform } = work.options;
+    const cloneKinds = controlFeatures(store).find(({ dataJobKinds }) => dataJobKinds)!
+      .dataJobKinds!;
+    this.#runner = new JobRunner<DataJob["Kind"], StepContext>({
+      store,
+      clock,
+      logger,
       kinds: { backup: backupJob, restore: restoreJob, check: checkJob, ...cloneKinds },
-      records: this.#records(),
       contextOf: (job, signal) => this.#contextOf(job, signal),
-    });
-  }
-
-  #records(): JobRecords<DataJob> {
-    const { store, perform, logger } = this.#work.options;
-    return {
-      list: () => [...store.all("job")],
-      watch: (onChange) => store.onApply(onChange, ["job"]),
       async begin({ ID: id }) {
-        if (store.get("job", id)?.Phase !== "wait") return;
+        if (findDataJob(store, id)?.Phase !== "wait") return;
         await perform("job.progress", { id, change: { Phase: "run" } });
       },
       async noteProblem({ ID: id }, Problem) {
-        if (store.get("job", id)?.Problem === Problem) return;
+        if (findDataJob(store, id)?.Problem === Problem) return;
         await perform("job.progress", { id, change: { Problem } });
       },
-      fail: async (job, error) => {
-        const Problem = messageOf(error);
-        const title = jobTitle({ ...job, Names: namesOf(job.Parts) });
-        logger.log("warn", "a job failed", { job: title, error: Problem });
-        // `isUnread` marks the error of a snapshot that cannot be read.
-        const isUnread = factsOf(error)?.isUnread ?? false;
-        if (isUnread && job.Kind !== "check") this.#hasMetDamage = true;
-        await perform("job.ended", { id: job.ID, result: { Problem }, isUnread });
-      },
-    };
+      fail: (job, error) => this.#fail(job, error),
+    });
+  }
+
+  async #fail(job: DataJob, error: unknown): Promise<void> {
+    const { perform, logger } = this.#work.options;
+    const Problem = messageOf(error);
+    const title = jobTitle({ ...job, Names: namesOf(job.Parts) });
+    logger.log("warn", "a job failed", { job: title, error: Problem });
+    // `isUnread` marks the error of a snapshot that cannot be read.
+    const isUnread = factsOf(error)?.isUnread ?? false;
+    if (isUnread && job.Kind !== "check") this.#hasMetDamage = true;
+    await perform("job.ended", { id: job.ID, result: { Problem }, isUnread });
   }
 
   #contextOf(job: DataJob, signal: AbortSignal): StepContext {

@@ -24,6 +24,7 @@ import { Faults } from "@/src/base/faults.ts";
 import { sleep } from "@/src/base/clock.ts";
 import { gapProblems } from "../save/core/gap_problems.ts";
 import { OWN_LEVELS } from "@/src/model/upgrade/format.ts";
+import { findDataJob } from "../records/model/data_job.ts";
 
 const SAVED = { snapshot: "1234567890", bytes: 100, added: 10, pauseMs: 5 };
 
@@ -139,7 +140,7 @@ function world() {
   };
   const begin = (name: string) => call("volume.start-job", { name, kind: "backup" });
   const volume = (name: string) => store.get("volume", name)!;
-  const job = (name: string) => store.get("job", volume(name).Reserved?.ID ?? "");
+  const job = (name: string) => findDataJob(store, volume(name).Reserved?.ID ?? "");
   /** Adds a running task of `db` that uses both volumes. */
   const useBoth = () =>
     write((tx) => {

@@ -106,7 +106,7 @@ function movedPaths(view: View, project: SentProject, from: string): MovedPath[]
 
 function obstacleToEdit(view: View, volume: Volume, from: string, to: string): string | undefined {
   if (view.get("node", to)?.Status.State !== "ready") return "that node does not answer";
-  if (volume.Move || reservationOf(volume)) return "a job is using it, so try again later";
+  if (reservationOf(volume)) return "a job is using it, so try again later";
   const nodes = [from, to].flatMap((id) => view.get("node", id) ?? []);
   return nodes.flatMap((node) => workRefusal(node, "edits") ?? [])[0]?.message;
 }

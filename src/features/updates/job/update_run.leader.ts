@@ -12,7 +12,7 @@ import {
 import type { NodeShare } from "@/src/features/volumes/replace/model/replacement.ts";
 import type { Progress } from "./model/progress.ts";
 import { checkpointShares, sharesOfJob } from "./core/checkpoint_shares.ts";
-import type { Job } from "./model/update.ts";
+import { type Job, updateJobOf } from "./model/update.ts";
 import { CHECKPOINT_CALLS } from "@/src/features/volumes/checkpoints/checkpoint_calls.model.ts";
 
 /**
@@ -101,6 +101,6 @@ export async function onCheckpoints(
 /** For each node, the request to restore that node's data from the checkpoint. */
 export function sharesToRestore(run: Run): NodeShare[] {
   // The store has the newer job: a person may have allowed a stuck rollback to overwrite data.
-  const stored = run.store.get("update", run.stack)?.Job;
+  const stored = updateJobOf(run.store, run.stack);
   return sharesOfJob(stored?.ID === run.job.ID ? stored : run.job, run.clock.now());
 }

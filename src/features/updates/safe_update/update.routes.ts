@@ -25,7 +25,12 @@ import { statusOf } from "./core/update_status.ts";
 import { planRollback } from "../undo/core/rollback_plan.ts";
 import { checkpointShares } from "../job/core/checkpoint_shares.ts";
 import { changeText, type ServiceUpdates, updateText } from "../newer_images/model/outdated.ts";
-import { type UpdateAnswer, UpdateSettings, type UpdateStatus } from "../job/model/update.ts";
+import {
+  type UpdateAnswer,
+  updateJobOf,
+  UpdateSettings,
+  type UpdateStatus,
+} from "../job/model/update.ts";
 import { checkOwnData } from "@/src/core/access/feature.ts";
 import { audienceOf } from "@/src/api/sight/values.ts";
 import type { Audience } from "@/src/model/access/shown_values.ts";
@@ -209,7 +214,7 @@ function planReturn(view: View, person: Person | undefined, stack: string) {
   const answer: UpdateAnswer = { ...plan, Changes: true };
   // Nodes know a job by its start time. A stuck rollback may have used up some of the checkpoint
   // already, so the plan asks the nodes with that job's time and not with the present time.
-  const job = view.get("update", stack)?.Job;
+  const job = updateJobOf(view, stack);
   const at = job?.StartedAt ?? job?.ClosedAt ?? timeText(Date.now());
   const shares = checkpointShares(checkpoint, at)
     .map((share) => ({ ...share, node: view.get("node", share.nodeId) }));

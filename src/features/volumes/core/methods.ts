@@ -16,7 +16,11 @@ import type {
 } from "@/src/model/data/volume.ts";
 import { moveStack } from "../moves/core/stack_moves.ts";
 import { recordAside } from "../set_aside/records.core.ts";
-import { beginFailover, endFailover } from "../standby/core/failover_records.ts";
+import {
+  beginFailover,
+  endFailover,
+  noteFailoverProblem,
+} from "../standby/core/failover_records.ts";
 import { acceptLoss, correctCopies, planCopies, recordCopy } from "../standby/core/copy_records.ts";
 import type { CopyStates } from "../jobs/data_calls.model.ts";
 import {
@@ -26,7 +30,7 @@ import {
   releaseWitness,
 } from "../standby/core/lease_records.ts";
 import { moveVolume } from "../moves/core/volume_moves.ts";
-import { endMoves, type MoveEnd, progressMove } from "../moves/core/move_ends.ts";
+import { endMove, type MoveEnd, progressMove } from "../moves/core/move_ends.ts";
 import { recallData } from "../inventory/core/recall_after_restore.ts";
 import { recordNodesAsked, reportVolumes } from "../inventory/core/volume_reports.ts";
 import { forgetVolume } from "../inventory/core/volume_records.ts";
@@ -86,8 +90,8 @@ interface Methods {
     result: boolean;
   };
   /**
-   * Ends a move, and records how it has ended. The result is false if it had ended already. A
-   * failure ends all moves of its stack. Their success is one write too, with the rest in `others`.
+   * Ends the move that has the source `id`, and records how it has ended. `others` has the figures of
+   * its other sources. The result is false if it had ended already.
    */
   "volume.moved": {
     args: MoveEnd & { others?: readonly MoveEnd[] };
@@ -160,6 +164,8 @@ interface Methods {
     args: { names: readonly string[]; nodeId: string; problem?: string };
     result: null;
   };
+  /** Records why the failover `id` has not finished. The leader keeps trying. */
+  "volume.take-over-stuck": { args: { id: string; problem: string }; result: null };
   /** Starts moving all of a stack's data to the node `to`. */
   "stack.move": { args: { name: string; to: string }; result: StackMoveAnswer };
 }
@@ -177,7 +183,7 @@ export const methods: Handlers<keyof Methods> = {
   "volume.forget": forgetVolume,
   "volume.move": moveVolume,
   "volume.progress": progressMove,
-  "volume.moved": endMoves,
+  "volume.moved": endMove,
   "volume.reset": resetVolume,
   "volume.update": planCopies,
   "volume.copied": recordCopy,
@@ -185,6 +191,7 @@ export const methods: Handlers<keyof Methods> = {
   "volume.loss-accepted": acceptLoss,
   "volume.take-over": beginFailover,
   "volume.taken-over": endFailover,
+  "volume.take-over-stuck": noteFailoverProblem,
   "volume.lease": recordLease,
   "volume.witness-released": releaseWitness,
   "volume.doubt": recordDoubt,

@@ -21,6 +21,7 @@ import { servicesOf } from "../inventory/core/stack_data.ts";
 import { currentUses } from "@/src/core/data/location/current_data.ts";
 import { backupLookups } from "../inventory/core/backup_lookups.ts";
 import { stackLookups } from "../jobs/stack_lookups.model.ts";
+import { moveOf } from "../moves/move_job.model.ts";
 
 /** Lists the volumes. A volume has one row for each node that holds data for it. */
 export function listVolumes(view: View, nowMs = 0): ListedVolume[] {
@@ -87,7 +88,8 @@ function placeFields(
   place: VolumePlace,
   set: CopiedSet | undefined,
 ): Omit<ListedVolume, "Name"> {
-  const { ID: name, Move } = volume;
+  const name = volume.ID;
+  const Move = moveOf(view, name);
   const Slots = slotsInNeed(view, volume, place.NodeID).sort();
   const tasks = tasksWith(view, place.NodeID, name);
   const node = view.get("node", place.NodeID);

@@ -6,6 +6,7 @@ import { callNode } from "@/src/model/calls/call_node.ts";
 import { DATA_CALLS } from "../jobs/data_calls.model.ts";
 import { arrivingParts } from "./core/arriving_parts.ts";
 import { inTheWayText } from "./data_in_the_way.model.ts";
+import { reservedMove } from "@/src/core/data/jobs/reservation.ts";
 
 /** The plan's sentence about such data, if the target has any. */
 export async function findDataInTheWay(
@@ -15,7 +16,7 @@ export async function findDataInTheWay(
 ): Promise<string | undefined> {
   const { value: { parts, node } } = await backend.read((view) => {
     // A move in its last phase may have put its own data there.
-    const awaited = names.filter((name) => view.get("volume", name)?.Move?.Phase !== "switch");
+    const awaited = names.filter((name) => !reservedMove(view.get("volume", name))?.Stops);
     return { parts: arrivingParts(view, awaited, to), node: nameOfNode(view, to) };
   }, signal);
   if (parts.length === 0) return undefined;

@@ -2,7 +2,7 @@
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { bool, obj, opt, str } from "@/src/model/json.ts";
 import type { View } from "@/src/model/view.ts";
-import { MOVED_KEPT_MS } from "@/src/model/data/volume.ts";
+import { MOVED_KEPT_MS, type Volume } from "@/src/model/data/volume.ts";
 import { lookUp, stackIn } from "@/src/api/routes/lookup.ts";
 import { dataNameOf } from "../inventory/handlers/data_name.ts";
 import { ensureReported } from "../inventory/handlers/refresh_records.ts";
@@ -20,6 +20,7 @@ import { checkStackExists } from "../inventory/core/stack_data.ts";
 import { nodeLink } from "@/src/api/node_answer.ts";
 import { projectWarning } from "../inventory/core/inner_folders.ts";
 import { stackLookups } from "../jobs/stack_lookups.model.ts";
+import { moveOf } from "./move_job.model.ts";
 
 const MoveBody = obj({ From: opt(str), To: opt(str), ForDrain: opt(bool) });
 const StackMoveBody = obj({ Node: str, DryRun: opt(bool) });
@@ -99,10 +100,9 @@ export const moveRoutes: readonly Route[] = [
  * other data stays on another node.
  */
 function startedMove(view: View, name: string, id: string, to: string) {
-  const moving = [...view.all("volume")].filter(({ Move, LastMove }) =>
-    (Move ?? LastMove)?.ID === id
-  );
-  const move = moving[0]?.Move ?? moving[0]?.LastMove;
+  const latestMove = ({ ID, LastMove }: Volume) => moveOf(view, ID) ?? LastMove;
+  const moving = [...view.all("volume")].filter((volume) => latestMove(volume)?.ID === id);
+  const move = moving[0] && latestMove(moving[0]);
   const source = view.get("node", move?.From ?? "");
   const With = moving.map(({ ID }) => ID).filter((other) => other !== name).sort();
   const project = projectOfData(view, name, source?.ID ?? "");

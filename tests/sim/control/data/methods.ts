@@ -12,6 +12,7 @@ export const LEADER_METHODS: readonly ControlMethod[] = [
   "volume.copied",
   "volume.copies-checked",
   "volume.taken-over",
+  "volume.take-over-stuck",
   "volume.lease",
   "volume.witness-released",
   "volume.doubt",

@@ -192,8 +192,8 @@ class Run {
       const here = executor.running();
       if (wanted.join() !== here.join()) wrong.push(`${name} runs [${here}], not [${wanted}]`);
     }
-    const busy = world.all("volume").filter(({ Move, Reserved }) =>
-      Move || Reserved?.Kind === "restore"
+    const busy = world.all("volume").filter(({ Reserved }) =>
+      Reserved?.Kind === "move" || Reserved?.Kind === "restore"
     );
     return [...wrong, ...busy.map(({ ID }) => `${ID} is still being moved or restored`)];
   }

@@ -9,6 +9,7 @@ import { usableCopy } from "@/src/core/data/failover/failovers.ts";
 import { removeVolume } from "./answers.ts";
 import { isPath } from "./history.ts";
 import { NothingToDo, type Step, type World } from "./world.ts";
+import { reservedMove } from "@/src/core/data/jobs/reservation.ts";
 
 const anyVolume = (world: World) => world.pick(world.all("volume"));
 const anyNodeId = (world: World) => world.pick(world.all("node")).ID;
@@ -82,7 +83,7 @@ export const VOLUME_COMMANDS: Readonly<Record<string, Step>> = {
     methods: ["job.cancel"],
     run: (world) =>
       world.call("job.cancel", {
-        name: world.pick(world.all("volume").filter((v) => v.Move)).ID,
+        name: world.pick(world.all("volume").filter(reservedMove)).ID,
         of: "volume",
         kinds: ["move"],
       }),

@@ -16,6 +16,7 @@ import {
 import { reboot, rebootAndPowerCut, rebootAndWrite } from "./reboots.ts";
 import { followAdvice, replaceMachine } from "./repair.ts";
 import type { World } from "./world.ts";
+import { updateJobOf } from "@/src/features/updates/job/model/update.ts";
 
 export interface Event {
   /** How often it is drawn. An event with 0 occurs only in runs that name it. */
@@ -196,7 +197,7 @@ async function rollBackAfterCopies(person: Person): Promise<Machine> {
   await world.pass(A_WHILE_MS);
   world.writes.allowReturn(app.name, updateMs);
   await person.stack(app.name, "update/undo");
-  await world.passUntil(A_WHILE_MS, () => !world.managers.truth.get("update", app.name)?.Job);
+  await world.passUntil(A_WHILE_MS, () => !updateJobOf(world.managers.truth, app.name));
   return world.machines[app.home]!;
 }
 
@@ -229,7 +230,7 @@ async function deathForGood(person: Person): Promise<void> {
     !app.standby || promises.some((each) => each.app === app && each.outlook.Kind === "stays-down")
   );
   // An update without a copy waits for its machine, and giving it up removes the app.
-  const hasUpdate = unprotected.some(({ name }) => world.managers.truth.get("update", name)?.Job);
+  const hasUpdate = unprotected.some(({ name }) => updateJobOf(world.managers.truth, name));
   if (hasLeader && !hasUpdate) await replaceMachine(person, machine, unprotected);
 }
 

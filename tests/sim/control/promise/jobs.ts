@@ -3,6 +3,7 @@ import type { ControlMethod } from "@/src/core/control/methods.ts";
 import type { AppOptions } from "./options.ts";
 import type { Person } from "./person.ts";
 import type { World } from "./world.ts";
+import { updateJobOf } from "@/src/features/updates/job/model/update.ts";
 
 const LONGEST_JOB_MS = 180_000;
 /** A new version runs for up to this long before the person goes back. It may get a copy. */
@@ -34,7 +35,7 @@ export const JOBS: Readonly<Record<string, Job>> = {
     async start(person, app) {
       const { world } = person;
       await person.deploy(app, { isSafe: true });
-      const step = () => world.managers.truth.get("update", app.name)?.Job?.Step ?? "judge";
+      const step = () => updateJobOf(world.managers.truth, app.name)?.Step ?? "judge";
       await world.passUntil(60_000, () => step() === "judge");
     },
   },

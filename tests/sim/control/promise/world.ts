@@ -14,6 +14,7 @@ import { Quorum } from "./quorum.ts";
 import { Repository } from "./repository.ts";
 import { Writes } from "./writes.ts";
 import { answerOf } from "./answers.ts";
+import { jobsOfKind } from "@/src/model/job.ts";
 
 /** Work that takes longer counts as stuck. */
 const LONGEST_WORK_MS = 15 * 60_000;
@@ -57,10 +58,9 @@ export class World implements Surroundings {
 
   get hasJob(): boolean {
     const { truth } = this.managers;
-    return [...truth.all("update")].some(({ Job }) => Job) ||
-      truth.count("job") > 0 ||
+    return jobsOfKind(truth, ["update", "rollback", "move", "backup", "restore"]).length > 0 ||
       [...truth.all("deployment")].some(({ Result }) => Result === "deploying") ||
-      [...truth.all("volume")].some(({ Move, Reserved }) => Move || Reserved);
+      [...truth.all("volume")].some(({ Reserved }) => Reserved);
   }
 
   fail(sentence: string): void {

@@ -11,6 +11,7 @@ import {
   titleOf,
 } from "../data/history.ts";
 import type { Machine, Surroundings } from "./machine.ts";
+import { updateJobOf } from "@/src/features/updates/job/model/update.ts";
 
 const appOfService = (service: string): string => service.split("_")[0]!;
 
@@ -69,7 +70,7 @@ export class Writes {
     const app = appOfService(program.service);
     for (const [name, { history }] of program.dirs) {
       if (machine.hasDeadDisk) return world.fail(`${title} starts on a dead disk`);
-      const parts = world.managers.truth.get("update", app)?.Job?.Before.Parts ?? [];
+      const parts = updateJobOf(world.managers.truth, app)?.Before.Parts ?? [];
       const isAway = parts.some(({ Name, NodeID }) => Name === name && NodeID !== machine.id);
       if (isAway) return world.fail(`${title} is on trial without its checkpoint`);
       const other = this.#programs().find(({ dirs }) => dirs.has(name));

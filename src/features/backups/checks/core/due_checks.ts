@@ -10,6 +10,7 @@ import { backedUp } from "../../schedules/core/stack_schedules.ts";
 import type { Inspection } from "../check_calls.model.ts";
 import { CHECKS, currentCheck } from "../../records/model/repository_check.ts";
 import { DAY_MS } from "./read_rounds.ts";
+import { jobsOfKind } from "@/src/model/job.ts";
 
 /** A check that has failed to come to any result is repeated after this time. */
 const RETRY_MS = 60 * 60_000;
@@ -26,7 +27,7 @@ export function latestMs(times: readonly (string | undefined)[]): number {
 
 /** When the oldest running or waiting backup was ordered; Infinity without one. */
 export function backupsSinceMs(view: View): number {
-  const backups = [...view.all("job")].filter(({ Kind }) => Kind === "backup");
+  const backups = jobsOfKind(view, ["backup"]);
   return Math.min(...backups.map(({ StartedAt }) => timeMs(StartedAt)));
 }
 

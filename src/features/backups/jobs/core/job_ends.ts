@@ -11,6 +11,8 @@ import {
   type CloneKind,
   dataAmong,
   type DataJob,
+  dataJobs,
+  findDataJob,
   isOfStack,
   makesClone,
   type StackJob,
@@ -32,7 +34,7 @@ declare module "@/src/core/control/feature.ts" {
 /** The result of a stack's job belongs to the stack. Any other result belongs to each volume. */
 export function endJob(context: ControlContext, end: ControlArgs<"job.ended">): null {
   const { tx, nowMs } = context;
-  const job = tx.get("job", end.id);
+  const job = findDataJob(tx, end.id);
   if (!job) return null;
   tx.remove("job", job.ID);
   const { result: reported, parts = job.Parts } = end;
@@ -73,7 +75,7 @@ function hasVanishedSince(view: View, { Name, NodeID }: StackPart, time: string)
 
 /** Drops the jobs of a cluster that has come from a backup, because they may have ended since. */
 export function dropJobRecords(tx: Transaction): void {
-  for (const job of [...tx.all("job")]) {
+  for (const job of dataJobs(tx)) {
     tx.remove("job", job.ID);
     if (isOfStack(job)) abandonStackJob(tx, job);
   }

@@ -8,6 +8,7 @@ import { reserve } from "@/src/features/volumes/jobs/core/reservations.ts";
 import type { DataOnNode } from "@/src/features/volumes/jobs/stack_data.model.ts";
 import { type DataJob, type JobChange, makesClone } from "../../records/model/data_job.ts";
 import type { JobKind } from "@/src/model/data/volume_backup.ts";
+import { putJob } from "@/src/core/control/jobs.ts";
 
 /** The maximum length of a stored message from a node, in characters. */
 const MAX_SENTENCE = 1_000;
@@ -38,13 +39,7 @@ export function volumeToFill({ tx }: ControlContext, name: string): Volume {
  * @param stopped the parts whose data no task may use now
  */
 export function storeJob(tx: Transaction, job: DataJob, stopped: readonly DataOnNode[] = []): void {
-  const stored = tx.get("job", job.ID);
-  if (stored) {
-    const { Version, CreatedAt, UpdatedAt } = stored;
-    tx.update("job", { ...job, Version, CreatedAt, UpdatedAt });
-  } else {
-    tx.create("job", job);
-  }
+  putJob(tx, job);
   // A clone's volumes are new, and its original must never wait for it.
   if (makesClone(job)) return;
   const { ID, Stack, StartedAt, Phase, Parts } = job;

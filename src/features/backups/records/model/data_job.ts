@@ -1,9 +1,10 @@
 /**
- * The table `job`: the backups, restores, checks and clones that wait or run. A job works on a set of
+ * The rows of the table `job` for the backups, restores, checks and clones that wait or run. A job works on a set of
  * parts, and reserves their volumes. Its record goes when it ends.
  */
 import { bool, type Infer, int, list, map, obj, oneOf, opt, str } from "@/src/model/json.ts";
-import { metaFields } from "@/src/model/meta.ts";
+import { findJob, jobsOfKind } from "@/src/model/job.ts";
+import { commonJobFields, type NewRow } from "@/src/model/stored_job.ts";
 import { PastTask } from "@/src/model/tasks/past_task.ts";
 import type { View } from "@/src/model/view.ts";
 import { JOB_KINDS, MissingPart } from "@/src/model/data/volume_backup.ts";
@@ -22,8 +23,10 @@ export type JobPart = Infer<typeof JobPart>;
 const CLONE_KINDS = ["clone", "proof"] as const;
 export type CloneKind = typeof CLONE_KINDS[number];
 
+export const DATA_KINDS = [...JOB_KINDS, ...CLONE_KINDS] as const;
+
 export const jobFields = {
-  Kind: oneOf([...JOB_KINDS, ...CLONE_KINDS]),
+  Kind: oneOf(DATA_KINDS),
   /** Set if the job takes a whole stack. Its version and services then come with the parts. */
   Stack: opt(str),
   /** The app whose backup a proof tries. `Stack` is then the clone that starts from it. */
@@ -85,8 +88,9 @@ export const jobFields = {
   Note: opt(str),
 };
 
-export const JobRecord = obj({ ...metaFields, ...jobFields });
-export type DataJob = Omit<Infer<typeof JobRecord>, "Version" | "CreatedAt" | "UpdatedAt">;
+export const DataJobRow = obj({ ...commonJobFields, ...jobFields });
+export type DataJobRow = Infer<typeof DataJobRow>;
+export type DataJob = NewRow<DataJobRow>;
 export type StackJob = DataJob & { readonly Stack: string };
 
 /** The fields that change while a job runs. */
@@ -94,10 +98,8 @@ export type JobChange = Partial<
   Pick<DataJob, "Phase" | "Bytes" | "Problem" | "Replacing" | "Note" | "Unrestored">
 >;
 
-declare module "@/src/model/objects.ts" {
-  interface Objects {
-    job: Infer<typeof JobRecord>;
-  }
+declare module "@/src/model/stored_job.ts" {
+  interface JobsByKind extends Record<typeof DATA_KINDS[number], DataJobRow> {}
 }
 
 export const isOfStack = (job: DataJob): job is StackJob => job.Stack !== undefined;
@@ -106,13 +108,14 @@ export const makesClone = <Job extends Pick<DataJob, "Kind">>(
   job: Job,
 ): job is Job & { readonly Kind: CloneKind } => CLONE_KINDS.some((kind) => kind === job.Kind);
 
-export const jobsOfKind = (view: View, kind: DataJob["Kind"]): DataJob[] =>
-  [...view.all("job")].filter(({ Kind }) => Kind === kind);
+export const dataJobs = (view: View): DataJob[] => jobsOfKind(view, DATA_KINDS);
+
+export const findDataJob = (view: View, id: string): DataJobRow | undefined =>
+  findJob(view, id, DATA_KINDS);
 
 /** A stack has at most one job of its own. The jobs of its single volumes do not count. */
 export function jobOfStack(view: View, stack: string): StackJob | undefined {
-  const jobs: DataJob[] = [...view.all("job")];
-  return jobs.filter(isOfStack).find((job) => job.Stack === stack);
+  return dataJobs(view).filter(isOfStack).find((job) => job.Stack === stack);
 }
 
 /** Those of the job's parts that are data. Only a stack's job has project parts. */

@@ -11,7 +11,7 @@ import {
   switchesStandby,
 } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import { changesRescues } from "@/src/features/images/model/rescued_image.ts";
-import { isOfStack, stopsAllTasks } from "../../records/model/data_job.ts";
+import { dataJobs, isOfStack, stopsAllTasks } from "../../records/model/data_job.ts";
 
 /**
  * - `soon`: without the change, a recovery would bring back other apps, data or results of
@@ -65,9 +65,7 @@ function endsWorkForGood(change: Applied<"task">): boolean {
  * which has a `Problem`, does not count, because it would keep all other changes unsaved.
  */
 export const isBetweenServices = (view: View): boolean =>
-  [...view.all("job")].some((job) =>
-    isOfStack(job) && stopsAllTasks(job) && job.Problem === undefined
-  );
+  dataJobs(view).some((job) => isOfStack(job) && stopsAllTasks(job) && job.Problem === undefined);
 
 /** Whether an update changes something that a recovery needs, and not only a status. */
 function isEssential({ table, object, previous }: Applied): boolean {

@@ -21,7 +21,7 @@ import { workingNode } from "@/src/features/volumes/jobs/core/job_checks.ts";
 import { otherVersionRefusal } from "./former_states.ts";
 import { type NewJob, storeJob, volumeToFill } from "../../jobs/core/job_records.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
-import { type DataJob, isOfStack } from "../../records/model/data_job.ts";
+import { type DataJob, dataJobs, isOfStack } from "../../records/model/data_job.ts";
 
 /**
  * Restores from snapshots. If no part names a snapshot, it restores set-aside data: old data that
@@ -41,7 +41,7 @@ export function startRestore(
   if (!isAside && !findCluster(tx).BackupRepository) throw noRepository();
   const needsRestic = !isAside;
   const node = workingNode(tx, NodeID, needsRestic);
-  const stuck = [...tx.all("job")].filter((other) => isStuckWithin(other, Parts));
+  const stuck = dataJobs(tx).filter((other) => isStuckWithin(other, Parts));
   for (const { Name: name, SavedAs, Time, Slots } of Parts) {
     const volume = volumeToFill(context, name);
     if (!stuck.some(({ ID }) => ID === volume.Reserved?.ID)) checkIdle(volume);

@@ -12,7 +12,7 @@ import { doubtVolumes } from "../../recovery/core/doubt_volumes.ts";
 import { endJob } from "../../jobs/core/job_ends.ts";
 import { perform } from "@/src/core/control/perform.ts";
 import { startJob } from "../../core/volume_jobs.ts";
-import { endMove } from "@/src/features/volumes/moves/core/move_ends.ts";
+import { endMove, storeMove } from "@/src/features/volumes/moves/core/move_ends.ts";
 import { reportVolumes } from "@/src/features/volumes/inventory/core/volume_reports.ts";
 import { dropJobs } from "@/src/features/volumes/jobs/core/drop_jobs.ts";
 import { OWN_LEVELS } from "@/src/model/upgrade/format.ts";
@@ -225,8 +225,8 @@ Deno.test("a volume that was removed and created again does not count as the vol
 Deno.test("scheduled backups follow data that was moved", () => {
   const { context, tx, volume, backUp } = world();
   backUp(context);
-  const Move = { ID: "m", From: "node1", To: "node2", Phase: "switch", StartedAt: "" } as const;
-  tx.update("volume", { ...volume(), Move });
+  const Sources = [{ ID: "m", From: "node1", Names: [volume().ID] }];
+  storeMove(tx, { ID: "m", Kind: "move", Sources, To: "node2", Step: "switch", StartedAt: "" });
   endMove(context, { id: "m", result: {} });
   tx.update("task", { ...tx.get("task", "t1")!, NodeID: "node2" });
   backUp(context);

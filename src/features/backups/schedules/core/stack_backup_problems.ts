@@ -15,7 +15,7 @@ import { stackDatasets } from "@/src/features/volumes/inventory/core/stack_data.
 import { areBackupsInDoubt } from "../../records/model/repository_check.ts";
 import { backedUp, dueAfter, hasDataToSave } from "./stack_schedules.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
-import { jobOfStack } from "../../records/model/data_job.ts";
+import { dataJobs, jobOfStack } from "../../records/model/data_job.ts";
 
 /** Limit for the number of stacks with their own time series. */
 const MAX_SERIES = 2_000;
@@ -52,7 +52,7 @@ export function* stackProblems(view: View, nowMs: number): Iterable<Check> {
 const subjectOf = (stack: string) => ({ Subject: `stack ${stack}`, Page: `#/stack/${stack}` });
 
 function* stuckRestores(view: View): Iterable<Problem> {
-  for (const job of view.all("job")) {
+  for (const job of dataJobs(view)) {
     const stack = job.Stack;
     if (stack === undefined || job.Problem === undefined) continue;
     yield {

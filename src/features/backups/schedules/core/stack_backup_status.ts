@@ -17,6 +17,7 @@ import { planOf, runningStacks } from "./stack_schedules.ts";
 import type { BackupCheck } from "@/src/model/data/volume_backup.ts";
 import { isProjectPart } from "../../records/model/project_parts.ts";
 import { jobOfStack, type StackJob } from "../../records/model/data_job.ts";
+import { reservedMove } from "@/src/core/data/jobs/reservation.ts";
 
 /** The event for a backup or restore that this change has ended. Undefined for any other change. */
 export function stackEvent({ object, previous }: Applied<"backup">): ChangeEvent | undefined {
@@ -52,7 +53,7 @@ export function stackStatus(view: View, stack: string, nowMs: number): StackData
   const job = jobOfStack(view, stack);
   const Plan = planOf(view, stack);
   const Problem = stackTrouble(view, stack, nowMs);
-  const move = [...view.all("volume")].find(({ Move }) => Move?.Stack === stack)?.Move;
+  const move = [...view.all("volume")].map(reservedMove).find((move) => move?.Stack === stack);
   // `Home` names the node on which a Compose project runs now.
   const node = nodeOfProject(view, stack);
   const { parts, uncovered } = backupCover(view, stack);

@@ -3,11 +3,7 @@ import type { Asker, ControlContext } from "@/src/core/control/context.ts";
 import { endJob } from "@/src/features/backups/jobs/core/job_ends.ts";
 import { newJob, sentence, storeJob } from "@/src/features/backups/jobs/core/job_records.ts";
 import { putStackBackups } from "@/src/features/backups/records/core/stack_records.ts";
-import {
-  type DataJob,
-  jobOfStack,
-  jobsOfKind,
-} from "@/src/features/backups/records/model/data_job.ts";
+import { type DataJob, jobOfStack } from "@/src/features/backups/records/model/data_job.ts";
 import type { ProofResult } from "@/src/features/backups/records/model/proof.ts";
 import { backupsOfStack } from "@/src/features/backups/records/model/stack_backup.ts";
 import { markClone } from "@/src/features/stacks/records/core/clone_records.ts";
@@ -22,6 +18,7 @@ import { isBeingRemoved } from "../../records/model/leftover.ts";
 import { removeClone } from "../../removal/remove_clone.core.ts";
 import { unprovable } from "./data_verdict.ts";
 import { whyTooLarge } from "./due_proofs.ts";
+import { jobsOfKind } from "@/src/model/job.ts";
 
 /** `Stack` is the name of the clone, so the job keeps no other job away from the app itself. */
 export type ProofJob =
@@ -31,7 +28,7 @@ export type ProofJob =
 /** What a proof has found. */
 export type Verdict = Omit<ProofResult, "ID" | "At" | "Backup" | "BackupAt" | "ReadBytes">;
 
-export const proofJobs = (view: View): ProofJob[] => jobsOfKind(view, "proof") as ProofJob[];
+export const proofJobs = (view: View): ProofJob[] => jobsOfKind(view, ["proof"]) as ProofJob[];
 
 /** The clones of proofs, also those that are being removed. */
 export const proofClones = (view: View): string[] =>

@@ -19,7 +19,7 @@ import type { Way } from "@/src/model/tasks/wait.ts";
 import type { LostData } from "../../request/lost_data.model.ts";
 import { withMounts } from "./mounts.ts";
 import type { NeededMount } from "./needed_data.ts";
-import { isBeingRestored } from "@/src/core/data/jobs/reservation.ts";
+import { isBeingRestored, reservedMove } from "@/src/core/data/jobs/reservation.ts";
 import { forced } from "@/src/model/services/service.ts";
 import { backupLookups } from "@/src/features/volumes/inventory/core/backup_lookups.ts";
 
@@ -51,7 +51,7 @@ function isLost(view: View, { name, target, task, places }: NeededMount): boolea
   if (!isGone) return false;
   // A move or a restore brings the data by itself.
   const volume = view.get("volume", name);
-  if (volume?.Move || isBeingRestored(volume)) return false;
+  if (reservedMove(volume) || isBeingRestored(volume)) return false;
   // Nothing is lost if a label lets the service start without its data, or the mount is a cache.
   return !isLabelledAnywhere(view, task) && !isScratch({ target });
 }

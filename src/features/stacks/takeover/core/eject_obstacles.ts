@@ -9,7 +9,7 @@ import { commonMounts, dataTitle, isFolder, overlaps } from "@/src/model/data/ta
 import type { View } from "@/src/model/view.ts";
 import type { DataForCompose } from "../eject.model.ts";
 import { stackOf } from "../../records/core/stack_services.ts";
-import { isBeingRestored, reservationOf } from "@/src/core/data/jobs/reservation.ts";
+import { isBeingRestored, reservationOf, reservedMove } from "@/src/core/data/jobs/reservation.ts";
 import { type Leaving, refuseEject } from "./leaving_stack.ts";
 import { withCause } from "@/src/base/errors.ts";
 
@@ -38,7 +38,8 @@ function checkIsAvailable(view: View, leaving: Leaving, data: DataForCompose): v
       `is on ${Node}, which does not answer: bring it back, or see "fleet doctor"`,
     );
   }
-  const movesElsewhere = volume.Move && volume.Move.To !== leaving.nodeId;
+  const move = reservedMove(volume);
+  const movesElsewhere = move && move.To !== leaving.nodeId;
   // `Adopting` means that the node is about to put a standby copy in the data's place.
   if (movesElsewhere || isBeingRestored(volume) || placeOn(volume, NodeID)?.Adopting) {
     refuseData(leaving, data, "is being moved or restored: wait for that");
@@ -49,7 +50,7 @@ function checkNothingElseUses(view: View, leaving: Leaving, data: DataForCompose
   const volume = view.get("volume", data.Name)!;
   // A job, such as a backup, reserves the volume meanwhile. A move to this node is no obstacle.
   const job = reservationOf(volume);
-  if (job && !volume.Move) {
+  if (job && job.Kind !== "move") {
     refuseData(
       leaving,
       data,

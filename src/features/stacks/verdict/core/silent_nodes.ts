@@ -4,12 +4,12 @@
  */
 import { NS_PER_MS } from "@/src/base/duration.ts";
 import { takesWork } from "@/src/model/nodes/working_nodes.ts";
-import type { Silence } from "@/src/model/job.ts";
 import { timeMs, timeText } from "@/src/model/meta.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import { isTerminal } from "@/src/model/tasks/task_state.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Deployment } from "../../records/model/stack.ts";
+import type { Silence } from "@/src/model/stored_job.ts";
 
 const isPreparing = ({ Status }: Task): boolean =>
   ["assigned", "accepted", "preparing"].includes(Status.State) && !Status.Err;

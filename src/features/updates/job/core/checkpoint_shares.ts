@@ -1,7 +1,7 @@
 /** Tells each node which data it must restore from the checkpoint in an undo or a rollback. */
 import { timeText } from "@/src/model/meta.ts";
 import { type NodeShare, nodeShares } from "@/src/features/volumes/replace/model/replacement.ts";
-import type { Checkpoint, Job } from "../model/update.ts";
+import { type Checkpoint, isRollback, type Job } from "../model/update.ts";
 
 /**
  * The request to each node to restore its data from the checkpoint. The node does not delete the
@@ -25,6 +25,6 @@ export function checkpointShares(
  */
 export function sharesOfJob(job: Job, nowMs: number): NodeShare[] {
   const at = job.StartedAt ?? job.ClosedAt ?? timeText(nowMs);
-  const ifFull = job.IsRollback ? { mayOverwrite: job.Overwrite === true } : { isUndo: true };
+  const ifFull = isRollback(job) ? { mayOverwrite: job.Overwrite === true } : { isUndo: true };
   return checkpointShares(job.Before, at, ifFull);
 }

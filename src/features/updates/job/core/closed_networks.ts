@@ -14,6 +14,7 @@ import type { Applied, View } from "@/src/model/view.ts";
 import { servicesOnNetwork } from "@/src/model/relations.ts";
 import { STACK_LABEL } from "@/src/core/stack/naming.ts";
 import { servicesOf } from "./records.ts";
+import { updatesUnderWay } from "../model/update.ts";
 
 export function assignClosedApps(
   set: Map<string, Assignment>,
@@ -21,8 +22,8 @@ export function assignClosedApps(
   _tasks: readonly Task[],
   nodeId: string,
 ): void {
-  for (const { ID: stack, Job } of view.all("update")) {
-    const services = Job ? servicesOf(view, stack) : [];
+  for (const { Stack: stack } of updatesUnderWay(view)) {
+    const services = servicesOf(view, stack);
     if (!services.some(isClosed) || !nodesAround(view, services).includes(nodeId)) continue;
     set.set(`closed/${stack}`, {
       kind: "closed",
@@ -45,8 +46,8 @@ export function nodesOfClosedApps(view: View, change: Applied): string[] {
 function changedServices(view: View, { table, object, previous }: Applied): Service[] {
   if (table === "service") return previous ? [object, previous] : [object];
   if (table === "task") return [view.get("service", object.ServiceID ?? "") ?? []].flat();
-  if (table === "network") return [...servicesOnNetwork(view, object.ID)];
-  return table === "update" && !object.Job !== !previous?.Job ? servicesOf(view, object.ID) : [];
+  // The beginning and the end of a job change the holds of its services.
+  return table === "network" ? [...servicesOnNetwork(view, object.ID)] : [];
 }
 
 /** The nodes of the services' tasks, and all other nodes on their networks. */

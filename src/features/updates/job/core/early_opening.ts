@@ -9,7 +9,7 @@ import { timeText } from "@/src/model/meta.ts";
 import type { Service } from "@/src/model/services/service.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
-import type { Checkpoint, Job } from "../model/update.ts";
+import { type Checkpoint, type Job, updateJobOf } from "../model/update.ts";
 import {
   changeRecord,
   checkpointHooks,
@@ -18,10 +18,11 @@ import {
   servicesOf,
   setHold,
 } from "./records.ts";
+import { putJob } from "@/src/core/control/jobs.ts";
 
 /** Whether the stack is closed for a version that runs the old programs on the old mounts. */
 export function mayOpenEarly(view: View, stack: string): boolean {
-  const job = view.get("update", stack)?.Job;
+  const job = updateJobOf(view, stack);
   if (job?.Step !== "judge" || !hasData(job)) return false;
   const services = servicesOf(view, stack);
   return services.length === job.Before.Services.length &&
@@ -50,8 +51,6 @@ export function openEarly(context: ControlContext, stack: string, job: Job): voi
   checkpointHooks(tx).release(context, reservationOf(stack, job), isRestored);
   setHold(tx, servicesOf(tx, stack), "fixed");
   const Before = { ...job.Before, Parts: [] };
-  changeRecord(tx, stack, {
-    Job: { ...job, Before, OpenedAt: timeText(nowMs) },
-    Checkpoint: job.Before,
-  });
+  putJob(tx, { ...job, Before, OpenedAt: timeText(nowMs) });
+  changeRecord(tx, stack, { Checkpoint: job.Before });
 }

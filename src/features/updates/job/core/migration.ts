@@ -4,7 +4,8 @@ import { guessedPast } from "@/src/core/orchestrator/old_records.ts";
 import { timeMs, timeText } from "@/src/model/meta.ts";
 import { hadEnded, type PastTask } from "@/src/model/tasks/past_task.ts";
 import type { View } from "@/src/model/view.ts";
-import type { Checkpoint, Job } from "../model/update.ts";
+import type { Checkpoint, UnconvertedJob } from "../model/update.ts";
+import { putJob } from "@/src/core/control/jobs.ts";
 
 /**
  * A rollback of 0.3.0 has no `StartedAt`. In its first step it has changed nothing, so it begins
@@ -35,10 +36,22 @@ export const pastMigration: Migration = {
   },
 };
 
+/** Up to 0.7.0, a stack's record had its job. This runs last, because the others read it there. */
+export const jobMigration: Migration = {
+  to: 8,
+  table: "update",
+  convert(tx, { Job, ...record }) {
+    if (!Job) return;
+    const { IsRollback, ...job } = Job;
+    tx.update("update", record);
+    putJob(tx, { ...job, Kind: IsRollback ? "rollback" : "update", Stack: record.ID });
+  },
+};
+
 const lacksPast = ({ Past, GuessedPast }: Checkpoint): boolean => !Past && !GuessedPast;
 
 /** An update in an earlier step will record the past itself. */
-const hasTakenCheckpoint = ({ IsRollback, Step }: Job): boolean =>
+const hasTakenCheckpoint = ({ IsRollback, Step }: UnconvertedJob): boolean =>
   IsRollback || Step === "judge" || Step === "undo";
 
 /**

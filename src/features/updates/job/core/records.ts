@@ -7,7 +7,7 @@ import { STACK_LABEL } from "@/src/core/stack/naming.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
 import type { Service } from "@/src/model/services/service.ts";
 import type { View } from "@/src/model/view.ts";
-import type { Job, StackUpdates } from "../model/update.ts";
+import { type Job, type StackUpdates, updateJobOf } from "../model/update.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { printable, printableSentence } from "@/src/base/printable.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
@@ -101,7 +101,8 @@ export function releaseServices(
   stack: string,
   { areStopped }: { areStopped: boolean },
 ): void {
-  changeRecord(tx, stack, { Job: undefined });
+  const job = updateJobOf(tx, stack);
+  if (job) tx.remove("job", job.ID);
   for (const { Hold: _, UpdateStatus, ...service } of servicesOf(tx, stack)) {
     // A stopped service has no rollout to continue.
     tx.update("service", { ...service, ...(UpdateStatus && !areStopped && { UpdateStatus }) });

@@ -6,7 +6,7 @@ import { maybeJson } from "@/src/base/parse_json.ts";
 import { decode } from "@/src/model/json.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { DeploymentOrder } from "@/src/features/stacks/plan/deploy_arguments.model.ts";
-import type { Job } from "./update.ts";
+import { isRollback, type Job, updateJobs } from "./update.ts";
 import { imagePull } from "@/src/features/stacks/images/model/early_pull.ts";
 import type { View } from "@/src/model/view.ts";
 
@@ -23,12 +23,12 @@ export const heldDeployment = (job: Job): DeploymentOrder =>
 
 /** The specs that the job will start: the new ones, or those of a rollback's checkpoint. */
 export const comingSpecs = (job: Job): readonly ServiceSpec[] =>
-  job.IsRollback ? job.Before.Services : specsOf(heldDeployment(job));
+  isRollback(job) ? job.Before.Services : specsOf(heldDeployment(job));
 
 /** The images that safe updates have the node pull now, before it has a task with them. */
 export function imagesToPull(view: View, nodeId: string): string[] {
-  return [...view.all("update")]
-    .flatMap(({ Job }) => Job?.Step === "prepare" ? comingSpecs(Job) : [])
+  return updateJobs(view)
+    .flatMap((job) => job.Step === "prepare" ? comingSpecs(job) : [])
     .flatMap((spec) => imagePull(view, spec) ?? [])
     .filter((pull) => pull.nodes.some((node) => node.nodeId === nodeId))
     .map((pull) => pull.image);

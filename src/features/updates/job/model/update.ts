@@ -1,6 +1,6 @@
 /**
- * The table "update": for each stack, the settings of its safe updates, the running job, the
- * checkpoint and the last result.
+ * The table "update": for each stack, the settings of its safe updates, the checkpoint and the last
+ * result. A running update is a row of the table "job".
  */
 import { bool, type Infer, int, list, map, obj, oneOf, opt, str } from "@/src/model/json.ts";
 import { metaFields } from "@/src/model/meta.ts";
@@ -13,6 +13,8 @@ import { Uncovered } from "@/src/model/data/uncovered.ts";
 import type { View } from "@/src/model/view.ts";
 import { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
 import type { PastUpdates, UpdatePlan } from "@/src/features/stacks/request/safe_update.model.ts";
+import { jobsOfKind } from "@/src/model/job.ts";
+import { commonJobFields, type NewRow } from "@/src/model/stored_job.ts";
 
 /** How long a checkpoint is kept. */
 export const KEPT_DAYS = 7;
@@ -80,9 +82,7 @@ const Failure = obj({
 });
 export type Failure = Infer<typeof Failure>;
 
-/** A running safe update, or a rollback: a person's request to bring the checkpoint back. */
-const Job = obj({
-  ID: str,
+const jobFields = {
   Author: str,
   /**
    * `prepare`: images and data are copied while the app serves. `stop`: the app stops for the
@@ -93,7 +93,6 @@ const Job = obj({
   Before: Checkpoint,
   /** The arguments of `stack.deploy` as JSON, until the step `judge`. A rollback has none. */
   Wish: opt(str),
-  IsRollback: opt(bool),
   /** Set if only digests change. Such an update gives no names to new volumes of an image. */
   OnlyImages: opt(bool),
   /** The names of the services that ran when the update began. They must run afterwards too. */
@@ -122,8 +121,43 @@ const Job = obj({
   Listened: opt(map(list(str))),
   /** What the step `judge` found out about each service, if the new version has failed. */
   Findings: opt(list(Finding)),
+};
+
+const UPDATE_KINDS = ["update", "rollback"] as const;
+
+/** A running safe update, or a rollback: a person's request to bring the checkpoint back. */
+export const UpdateRow = obj({
+  ...commonJobFields,
+  Kind: oneOf(UPDATE_KINDS),
+  Stack: str,
+  ...jobFields,
 });
-export type Job = Infer<typeof Job>;
+export type UpdateRow = Infer<typeof UpdateRow>;
+export type Job = NewRow<UpdateRow>;
+
+declare module "@/src/model/stored_job.ts" {
+  interface JobsByKind extends Record<typeof UPDATE_KINDS[number], UpdateRow> {}
+}
+
+export const isRollback = ({ Kind }: Job): boolean => Kind === "rollback";
+
+export const updateJobs = (view: View): Job[] => jobsOfKind(view, UPDATE_KINDS);
+
+/** A stack has at most one. */
+export const updateJobOf = (view: View, stack: string): Job | undefined =>
+  updateJobs(view).find(({ Stack }) => Stack === stack);
+
+/** A job as a stack's record has it until the migration. */
+const UnconvertedJob = obj({ ID: str, ...jobFields, IsRollback: opt(bool) });
+export type UnconvertedJob = Infer<typeof UnconvertedJob>;
+
+/** Includes the unconverted jobs, for the kernel's loops that also run before the migration. */
+export function updatesUnderWay(view: View): Pick<Job, "Stack" | "Before">[] {
+  const unconverted = [...view.all("update")]
+    .flatMap(({ ID: Stack, Job }) => Job ? [{ Stack, Before: Job.Before }] : []);
+  return [...updateJobs(view), ...unconverted];
+}
+
 export type OldVersion = Pick<Job, "Probes" | "Listened">;
 
 const UpdateResult = obj({
@@ -175,13 +209,13 @@ export type UpdateResult = StoredResult & {
   readonly NotBack?: { readonly Reason?: string };
 };
 
-/** Its id is the stack's name. A job can hold secrets, so no route answers with this record. */
+/** Its id is the stack's name. A checkpoint can hold secrets, so no route answers with this record. */
 export const StackUpdates = obj({
   ...metaFields,
   Settings: UpdateSettings,
   /** When the schedule last ran, or the settings changed. Only its later times are due. */
   DueAfter: opt(str),
-  Job: opt(Job),
+  Job: opt(UnconvertedJob),
   Checkpoint: opt(Checkpoint),
   Last: opt(UpdateResult),
   /** Each service's image after the last update. Like the data, this outlasts the stack. */
@@ -204,7 +238,8 @@ export function pastUpdates(view: View, stack: string): PastUpdates {
 export interface UpdateStatus {
   readonly Stack: string;
   readonly Settings: UpdateSettings;
-  readonly Job?: Pick<Job, "ID" | "Step" | "IsRollback" | "Failure" | "Problem"> & {
+  readonly Job?: Pick<Job, "ID" | "Step" | "Failure" | "Problem"> & {
+    readonly IsRollback?: boolean;
     readonly HasData: boolean;
   };
   readonly Checkpoint?: Pick<Checkpoint, "StoppedAt" | "Until" | "StackVersion">;

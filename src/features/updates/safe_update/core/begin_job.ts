@@ -12,7 +12,7 @@ import { isUp } from "@/src/model/tasks/task_restarts.ts";
 import type { View } from "@/src/model/view.ts";
 import { usualRunMs } from "@/src/model/tasks/clean_exits.ts";
 import { storedStack, versionInUse } from "@/src/features/stacks/versions/model/stack_lookups.ts";
-import { type Checkpoint, type Job, KEPT_DAYS } from "../../job/model/update.ts";
+import { type Checkpoint, type Job, KEPT_DAYS, updateJobOf } from "../../job/model/update.ts";
 import { coverOf } from "../../job/core/covered_data.ts";
 import {
   changeRecord,
@@ -25,7 +25,7 @@ import {
   withNetworkNames,
 } from "../../job/core/records.ts";
 import { usableCheckpoint } from "../../undo/core/rollback_plan.ts";
-import { checkStackFree } from "@/src/core/control/jobs.ts";
+import { checkStackFree, putJob } from "@/src/core/control/jobs.ts";
 import { specsOf } from "../../job/model/held_deployment.ts";
 import { originalsField } from "../../job/core/return_to_checkpoint.ts";
 import type { DeploymentOrder } from "@/src/features/stacks/plan/deploy_arguments.model.ts";
@@ -52,6 +52,7 @@ export function beginUpdate(
     .map((service) => service.Spec.Name!);
   const minRuns = usualRunTimes(tx, services, nowMs);
   return createJob(context, stack, {
+    Kind: "update",
     Before,
     Working,
     // The job keeps the deployment's arguments, and deploys them once the checkpoint exists.
@@ -116,25 +117,25 @@ export function beginRollback(
   asker?: Asker,
 ): { id: string } {
   const { tx, nowMs } = context;
-  const running = tx.get("update", name)?.Job;
-  if (overwrite && running?.IsRollback && running.Problem !== undefined) {
+  const running = updateJobOf(tx, name);
+  if (overwrite && running?.Kind === "rollback" && running.Problem !== undefined) {
     const { Problem: _, ...job } = running;
-    changeRecord(tx, name, { Job: { ...job, Overwrite: true } });
+    putJob(tx, { ...job, Overwrite: true });
     return { id: running.ID };
   }
   checkFree(tx, name);
   const created = createJob(context, name, {
+    Kind: "rollback",
     Author: asker?.actor ?? "",
     Before: usableCheckpoint(tx, name, nowMs),
     Working: [],
-    IsRollback: true,
     ...(overwrite && { Overwrite: true }),
     StartedAt: timeText(nowMs),
   });
   // If the old services are refused, that must happen before their data is back. So they are
   // restored now, in a transaction that is thrown away.
   const rehearsal = new Transaction(tx, nowMs);
-  restoreServices({ ...context, tx: rehearsal }, name, rehearsal.get("update", name)!.Job!);
+  restoreServices({ ...context, tx: rehearsal }, name, updateJobOf(rehearsal, name)!);
   return created;
 }
 
@@ -157,12 +158,14 @@ function checkFree(view: View, stack: string): void {
 function createJob(
   context: ControlContext,
   stack: string,
-  fields: Omit<Job, "ID" | "Step" | "Probes">,
+  fields: Omit<Job, "ID" | "Stack" | "Step" | "Probes">,
 ): { id: string } {
   const { tx } = context;
-  const job: Job = { ...fields, ID: context.newId(), Step: "prepare", Probes: [] };
+  const job: Job = { ...fields, ID: context.newId(), Stack: stack, Step: "prepare", Probes: [] };
   checkpointHooks(tx).reserve(context, reservationOf(stack, job));
   setHold(tx, servicesOf(tx, stack), "fixed");
-  changeRecord(tx, stack, { Job: job });
+  // Clients find the job through the stack's record.
+  changeRecord(tx, stack, {});
+  putJob(tx, job);
   return { id: job.ID };
 }

@@ -7,16 +7,11 @@ import { perform } from "@/src/core/control/perform.ts";
 import { timeText } from "@/src/model/meta.ts";
 import { DEFAULT_TIMEOUT_MS } from "@/src/features/stacks/records/model/stack.ts";
 import type { Job } from "../../job/model/update.ts";
-import {
-  changeRecord,
-  hasData,
-  releaseServices,
-  servicesOf,
-  setHold,
-} from "../../job/core/records.ts";
+import { hasData, releaseServices, servicesOf, setHold } from "../../job/core/records.ts";
 import { heldDeployment, specsOf } from "../../job/model/held_deployment.ts";
 import { pastField, resumeServices } from "../../job/core/return_to_checkpoint.ts";
 import type { DeploymentOrder } from "@/src/features/stacks/plan/deploy_arguments.model.ts";
+import { putJob } from "@/src/core/control/jobs.ts";
 
 /** The longest trial of a new version, in the step `judge`. An app with data is closed so long. */
 const MAX_TRIAL_MS = 6 * 3_600_000;
@@ -37,7 +32,7 @@ export function beginTrial(context: ControlContext, stack: string, job: Job): vo
   setHold(tx, servicesOf(tx, stack), hasData(job) ? "closed" : "fixed");
   const Before = { ...job.Before, ...checkpointPast, StoppedAt: timeText(nowMs) };
   const JudgedUntil = timeText(nowMs + timeoutMs);
-  changeRecord(tx, stack, { Job: { ...keptFields, Step: "judge", Before, JudgedUntil } });
+  putJob(tx, { ...keptFields, Step: "judge", Before, JudgedUntil });
 }
 
 /** Carries out the deployment that the job has postponed. Returns its timeout in milliseconds. */

@@ -12,6 +12,7 @@ import { fileIds, type FileKind } from "@/src/model/files/file_versions.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { beingUpdated } from "@/src/model/stacks/stack_hold.ts";
 import { changeRecord } from "../../job/core/records.ts";
+import { updateJobOf, updatesUnderWay } from "../../job/model/update.ts";
 
 /**
  * Refuses a service's new spec while its stack has a safe update or a rollback under way. The job's
@@ -23,7 +24,7 @@ export function refuseDuringUpdate(
   { Labels }: ServiceSpec,
 ): Settled {
   const stack = Labels?.[STACK_LABEL] ?? "";
-  if (tx.get("update", stack)?.Job) throw beingUpdated(stack);
+  if (updateJobOf(tx, stack)) throw beingUpdated(stack);
   return { stored: {}, warnings: [] };
 }
 
@@ -45,8 +46,8 @@ export function forgetResults(tx: Transaction, config: Config): void {
  * checkpoint knows only the passwords of its time.
  */
 export function keepsFile(view: View, kind: FileKind, file: { readonly ID: string }): boolean {
-  return [...view.all("update")]
-    .flatMap((record) => [record.Job?.Before, record.Checkpoint])
+  const stored = [...view.all("update")].map(({ Checkpoint }) => Checkpoint);
+  return [...updatesUnderWay(view).map(({ Before }) => Before), ...stored]
     .flatMap((checkpoint) => checkpoint?.Services ?? [])
     .some((spec) => fileIds(spec.TaskTemplate?.ContainerSpec, kind).includes(file.ID));
 }

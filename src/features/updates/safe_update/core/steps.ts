@@ -8,7 +8,13 @@ import { awaitedThrough } from "@/src/model/services/dependencies.ts";
 import { timeText } from "@/src/model/meta.ts";
 import type { Service } from "@/src/model/services/service.ts";
 import type { View } from "@/src/model/view.ts";
-import type { Job, OldVersion } from "../../job/model/update.ts";
+import {
+  isRollback,
+  type Job,
+  type OldVersion,
+  updateJobs,
+  updatesUnderWay,
+} from "../../job/model/update.ts";
 import { checkCovered } from "../../job/core/covered_data.ts";
 import {
   changeRecord,
@@ -22,6 +28,7 @@ import { heldDeployment, specsOf } from "../../job/model/held_deployment.ts";
 import { pastField } from "../../job/core/return_to_checkpoint.ts";
 import { beginTrial } from "./begin_trial.ts";
 import { steppedTime } from "@/src/model/cluster/clock_steps.ts";
+import { putJob } from "@/src/core/control/jobs.ts";
 
 /**
  * Ends the step `prepare`: closes the entrances, and begins to stop the services. A stack without
@@ -38,7 +45,7 @@ export function endPreparation(
   const { tx, nowMs } = context;
   // Refuses if the stack has begun to use data that the checkpoint lacks. `heldDeployment` is the
   // deployment that the job has postponed.
-  if (!job.IsRollback) checkCovered(tx, stack, specsOf(heldDeployment(job)), job.Before.Parts);
+  if (!isRollback(job)) checkCovered(tx, stack, specsOf(heldDeployment(job)), job.Before.Parts);
   if (!hasData(job)) return beginTrial(context, stack, { ...job, ...old });
   setHold(tx, servicesOf(tx, stack), "closed");
   const next: Job = {
@@ -49,8 +56,9 @@ export function endPreparation(
     Step: "stop",
     ClosedAt: timeText(nowMs),
   };
+  putJob(tx, next);
   // An update gives up the previous update's checkpoint here. A rollback still needs it.
-  changeRecord(tx, stack, { Job: next, ...(!job.IsRollback && { Checkpoint: undefined }) });
+  if (!isRollback(job)) changeRecord(tx, stack, { Checkpoint: undefined });
   setHold(tx, nextToStop(tx, stack), "stopped");
 }
 
@@ -78,17 +86,15 @@ export function nextToStop(view: View, stack: string): Service[] {
  * has ended since, and visitors may have written, so it must not undo anything.
  */
 export function forgetJobs(tx: Transaction): void {
-  for (const { ID: stack, Job } of [...tx.all("update")]) {
-    if (Job) releaseServices(tx, stack, { areStopped: false });
-    changeRecord(tx, stack, { Checkpoint: undefined });
+  for (const { Stack } of updatesUnderWay(tx)) releaseServices(tx, Stack, { areStopped: false });
+  for (const { ID: stack } of [...tx.all("update")]) {
+    changeRecord(tx, stack, { Job: undefined, Checkpoint: undefined });
   }
 }
 
 /** Moves the times of the running jobs along with the cluster's time, when that steps. */
 export function stepJobTimes(tx: Transaction, stepMs: number): void {
-  for (const { ID: stack, Job } of [...tx.all("update")]) {
-    if (Job) changeRecord(tx, stack, { Job: steppedJob(Job, stepMs) });
-  }
+  for (const job of updateJobs(tx)) putJob(tx, steppedJob(job, stepMs));
 }
 
 /**
@@ -96,7 +102,7 @@ export function stepJobTimes(tx: Transaction, stepMs: number): void {
  * the standby copies, because a failover tells a copy's version by that order.
  */
 function steppedJob(job: Job, stepMs: number): Job {
-  const { JudgedUntil, ClosedAt, OpenedAt, StartedAt, Before, IsRollback } = job;
+  const { JudgedUntil, ClosedAt, OpenedAt, StartedAt, Before } = job;
   const stepped = (time: string) => steppedTime(time, stepMs);
   return {
     ...job,
@@ -105,7 +111,7 @@ function steppedJob(job: Job, stepMs: number): Job {
     ...(ClosedAt && StartedAt && { ClosedAt: stepped(ClosedAt) }),
     ...(OpenedAt && StartedAt && { OpenedAt: stepped(OpenedAt) }),
     // A rollback's checkpoint is a record of the past.
-    ...(Before.StoppedAt && !IsRollback &&
+    ...(Before.StoppedAt && !isRollback(job) &&
       { Before: { ...Before, StoppedAt: stepped(Before.StoppedAt) } }),
   };
 }

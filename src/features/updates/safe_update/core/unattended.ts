@@ -9,7 +9,7 @@ import { cronRule } from "@/src/model/services/cron_rule.ts";
 import { timeMs, timeText } from "@/src/model/meta.ts";
 import type { Task } from "@/src/model/tasks/task.ts";
 import type { View } from "@/src/model/view.ts";
-import type { StackUpdates } from "../../job/model/update.ts";
+import { type StackUpdates, updateJobs } from "../../job/model/update.ts";
 import { specsOf } from "../../job/model/held_deployment.ts";
 import { beginUpdate } from "./begin_job.ts";
 import { changeRecord, servicesOf, shortSentence } from "../../job/core/records.ts";
@@ -50,11 +50,12 @@ function isDue(record: StackUpdates, nowMs: number): boolean {
 
 /** The stacks whose scheduled update can begin now, sorted by name. */
 export function dueStacks(view: View, nowMs: number): string[] {
-  const records = [...view.all("update")];
   // Stacks are updated one at a time, but a stuck job does not block the others.
-  if (records.some(({ Job }) => Job?.Author === SCHEDULE && Job.Problem === undefined)) return [];
-  return records
-    .filter((record) => !record.Job && isDue(record, nowMs))
+  if (updateJobs(view).some((job) => job.Author === SCHEDULE && job.Problem === undefined)) {
+    return [];
+  }
+  return [...view.all("update")]
+    .filter((record) => isDue(record, nowMs))
     .map((record) => record.ID)
     .filter((stack) => !jobInTheWay(view, stack, "scheduled") && !mayBeInBackup(view, stack, nowMs))
     .sort();

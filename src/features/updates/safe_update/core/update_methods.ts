@@ -11,7 +11,7 @@ import { timeText } from "@/src/model/meta.ts";
 import { trialChanges } from "@/src/features/stacks/verdict/deployment_findings.model.ts";
 import type { Finding } from "@/src/features/stacks/records/model/finding.ts";
 import { storedStack } from "@/src/features/stacks/versions/model/stack_lookups.ts";
-import type { Job, UpdateSettings } from "../../job/model/update.ts";
+import { isRollback, type Job, updateJobOf, type UpdateSettings } from "../../job/model/update.ts";
 import { beginTrial } from "./begin_trial.ts";
 import { endPreparation, nextToStop } from "./steps.ts";
 import { openEarly } from "../../job/core/early_opening.ts";
@@ -30,6 +30,7 @@ import { beginScheduled } from "./unattended.ts";
 import type { DeploymentOrder } from "@/src/features/stacks/plan/deploy_arguments.model.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
 import type { Progress } from "../../job/model/progress.ts";
+import { putJob } from "@/src/core/control/jobs.ts";
 
 /** The steps in which each report is valid. A report that comes late is ignored. */
 const STEPS: Readonly<Record<Progress["kind"], readonly Job["Step"][]>> = {
@@ -78,7 +79,7 @@ export const updateMethods: Handlers<keyof Methods> = {
   "update.schedule": (context, { name }) => beginScheduled(context, name),
   "update.roll-back": (context, args, asker) => beginRollback(context, args, asker),
   "update.progress"(context, { name, id, progress }) {
-    const job = context.tx.get("update", name)?.Job;
+    const job = updateJobOf(context.tx, name);
     if (job?.ID === id && STEPS[progress.kind].includes(job.Step)) {
       advance(context, name, job, progress);
     }
@@ -124,7 +125,7 @@ function advance(context: ControlContext, stack: string, job: Job, progress: Pro
     case "some-stopped":
       return setHold(tx, nextToStop(tx, stack), "stopped");
     case "saved":
-      return job.IsRollback ? beginUndo(context, stack, job) : beginTrial(context, stack, job);
+      return isRollback(job) ? beginUndo(context, stack, job) : beginTrial(context, stack, job);
     case "given-up":
       return endJob(context, stack, job, { Outcome: "unchanged", Failure: progress.failure });
     case "untouched":
@@ -133,7 +134,7 @@ function advance(context: ControlContext, stack: string, job: Job, progress: Pro
     case "interrupted": {
       // The nodes have replaced nothing, and fetch the data again. Meanwhile a person may cancel.
       const { Problem: _, ...withoutProblem } = job;
-      return changeRecord(tx, stack, { Job: { ...withoutProblem, Step: "stop" } });
+      return putJob(tx, { ...withoutProblem, Step: "stop" });
     }
     case "healthy":
       return openEarly(context, stack, job);
@@ -154,7 +155,7 @@ function advance(context: ControlContext, stack: string, job: Job, progress: Pro
       });
     }
     case "stuck":
-      return changeRecord(tx, stack, { Job: { ...job, Problem: shortSentence(progress.problem) } });
+      return putJob(tx, { ...job, Problem: shortSentence(progress.problem) });
     case "restored":
       return finishUndo(context, stack, job, progress);
   }

@@ -9,7 +9,12 @@ import { timeMs } from "@/src/model/meta.ts";
 import type { View } from "@/src/model/view.ts";
 import { takenDownMs, versionInUse } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import { excludeFlags, unaccepted } from "@/src/features/backups/save/uncovered.model.ts";
-import { KEPT_DAYS, type StackUpdates, type UpdateResult } from "../../job/model/update.ts";
+import {
+  KEPT_DAYS,
+  type StackUpdates,
+  updateJobOf,
+  type UpdateResult,
+} from "../../job/model/update.ts";
 import { logLines, resultText } from "../../job/model/update_texts.ts";
 import { servicesOf } from "../../job/core/records.ts";
 import { lastResult } from "./update_status.ts";
@@ -32,8 +37,9 @@ const FAILURES = {
 
 export function* updateProblems(view: View, nowMs: number): Iterable<Problem> {
   for (const record of view.all("update")) {
-    if (record.Job) {
-      if (record.Job.Problem) yield stuckProblem(record.ID, record.Job.Problem);
+    const job = updateJobOf(view, record.ID);
+    if (job) {
+      if (job.Problem) yield stuckProblem(record.ID, job.Problem);
       continue;
     }
     const result = lastResult(view, record);

@@ -5,7 +5,14 @@
  */
 import type { View } from "@/src/model/view.ts";
 import { deploymentOf } from "@/src/features/stacks/versions/model/stack_lookups.ts";
-import type { Job, StackUpdates, UpdateResult, UpdateStatus } from "../../job/model/update.ts";
+import {
+  isRollback,
+  type Job,
+  type StackUpdates,
+  updateJobOf,
+  type UpdateResult,
+  type UpdateStatus,
+} from "../../job/model/update.ts";
 import { hasData } from "../../job/core/records.ts";
 
 /**
@@ -30,6 +37,7 @@ export function lastResult(
 
 /** The fields of a record that clients may see. */
 export function statusOf(view: View, record: StackUpdates): UpdateStatus {
+  const job = updateJobOf(view, record.ID);
   const Last = lastResult(view, record);
   const { StoppedAt, Until = "", StackVersion } = record.Checkpoint ?? {};
   return {
@@ -37,16 +45,16 @@ export function statusOf(view: View, record: StackUpdates): UpdateStatus {
     Settings: record.Settings,
     ...(Last && { Last }),
     ...(StoppedAt && { Checkpoint: { StoppedAt, Until, ...(StackVersion && { StackVersion }) } }),
-    ...(record.Job && { Job: jobStatus(record.Job) }),
+    ...(job && { Job: jobStatus(job) }),
   };
 }
 
-function jobStatus(job: Job): NonNullable<UpdateStatus["Job"]> {
+export function jobStatus(job: Job): NonNullable<UpdateStatus["Job"]> {
   return {
     ID: job.ID,
     Step: job.Step,
     HasData: hasData(job),
-    ...(job.IsRollback && { IsRollback: true }),
+    ...(isRollback(job) && { IsRollback: true }),
     ...(job.Failure && { Failure: job.Failure }),
     ...(job.Problem && { Problem: job.Problem }),
   };

@@ -13,7 +13,7 @@ import { replaceOnNodes } from "@/src/features/volumes/replace/calls/replace_ste
 import { comingSpecs } from "../../job/model/held_deployment.ts";
 import { servicesOf } from "../../job/core/records.ts";
 import { heldImage, imagePull } from "@/src/features/stacks/images/model/early_pull.ts";
-import type { OldVersion } from "../../job/model/update.ts";
+import { isRollback, type OldVersion } from "../../job/model/update.ts";
 import {
   callWithin,
   onCheckpoints,
@@ -34,11 +34,11 @@ export async function prepare(run: Run): Promise<OldVersion> {
   const { job, store, stack } = run;
   const specs = comingSpecs(job);
   await checkMounts(run, specs);
-  if (!job.IsRollback) {
+  if (!isRollback(job)) {
     for (const service of servicesOf(store, stack)) await ensureOldImage(run, service);
   }
   for (const spec of specs) await pullNewImage(run, spec);
-  if (job.IsRollback) {
+  if (isRollback(job)) {
     await onCheckpoints(run, "check");
     await stageRollback(run);
   } else {
@@ -46,7 +46,7 @@ export async function prepare(run: Run): Promise<OldVersion> {
   }
   // The copy can have taken hours.
   await checkMounts(run, specs);
-  return job.IsRollback ? { Probes: [] } : await observeOldVersion(run);
+  return isRollback(job) ? { Probes: [] } : await observeOldVersion(run);
 }
 
 /**

@@ -18,7 +18,7 @@ import { dropStaged, replaceOnNodes } from "@/src/features/volumes/replace/calls
 import { nextToStop } from "../core/steps.ts";
 import { sharesOfJob } from "../../job/core/checkpoint_shares.ts";
 import { hasData, hasFailedOver, servicesOf } from "../../job/core/records.ts";
-import type { Job } from "../../job/model/update.ts";
+import { isRollback, type Job, updateJobOf } from "../../job/model/update.ts";
 import { prepare } from "./prepare.ts";
 import { onCheckpoints, report, type Run, sharesToRestore } from "../../job/update_run.leader.ts";
 import { verdict } from "../../trial/leader/verdict.ts";
@@ -51,7 +51,7 @@ export const updateJob: JobKind<UpdateContext, Update> = {
 /** Does the work only if the store has the job at this step. */
 function whenAt(step: Job["Step"], work: (run: Run) => Promise<void>): Step<Update, void, void> {
   return async (update, _, signal) => {
-    const job = update.store.get("update", update.stack)?.Job;
+    const job = updateJobOf(update.store, update.stack);
     if (job?.ID !== update.job.ID || job.Step !== step) return;
     update.job = job;
     await work({ ...update, signal });
@@ -64,10 +64,10 @@ function whenAt(step: Job["Step"], work: (run: Run) => Promise<void>): Step<Upda
  * rollback that has replaced no data can give up, and leave the present version running.
  */
 async function mayFail(update: Update): Promise<boolean> {
-  const { Step, IsRollback, StartedAt, Before } = update.job;
+  const { Kind, Step, StartedAt, Before } = update.job;
   if (Step === "prepare" || Step === "stop") return true;
   // The nodes know a rollback by its `StartedAt`. Without it, they cannot tell what it has done.
-  if (Step === "judge" || !IsRollback || !StartedAt || !hasData(update.job)) return false;
+  if (Step === "judge" || Kind === "update" || !StartedAt || !hasData(update.job)) return false;
   return await isUntouchedOnNodes(update, Before.Parts, StartedAt);
 }
 
@@ -75,14 +75,14 @@ async function mayFail(update: Update): Promise<boolean> {
 function cleanUpAfterJob({ leading, ...update }: Update): void {
   const { store, clock, stack, job } = update;
   const record = store.get("update", stack);
-  if (leading.aborted || record?.Job?.ID === job.ID) return;
+  if (leading.aborted || store.get("job", job.ID)) return;
   const run = { ...update, signal: leading, watch: undefined };
   // A checkpoint is known by its time. A successful update stores its own for a later rollback.
   const isStoredCheckpoint = record?.Checkpoint?.At === job.Before.At;
   // After a failure that was not undone, the checkpoint may be the only good copy.
   const mustKeepCheckpoint = isStoredCheckpoint || record?.Last?.Outcome === "failed";
   // "Staged" data is the copy of the checkpoint that a node has put beside the live data.
-  if (job.IsRollback || job.Step === "undo") dropStaged(run, sharesOfJob(job, clock.now()));
+  if (isRollback(job) || job.Step === "undo") dropStaged(run, sharesOfJob(job, clock.now()));
   // A node that misses this deletes the checkpoint at the next update, or when it expires.
   if (!mustKeepCheckpoint) onCheckpoints(run, "drop").catch(() => {});
 }
@@ -98,7 +98,7 @@ async function prepareStep(run: Run): Promise<void> {
 async function stopStep(run: Run): Promise<void> {
   await stopServices(run);
   // `run.final` carries out a rollback's last steps on the nodes.
-  if (run.job.IsRollback) await run.final.complete(run, sharesToRestore(run));
+  if (isRollback(run.job)) await run.final.complete(run, sharesToRestore(run));
   else await onCheckpoints(run, "finish");
   await report(run, { kind: "saved" });
 }
@@ -120,17 +120,16 @@ async function judgeStep(run: Run): Promise<void> {
 
 /** Replaces the app's data with the checkpoint. */
 async function undoStep(run: Run): Promise<void> {
-  const { IsRollback } = run.job;
   if (hasData(run.job)) await stopServices(run);
   if (hasFailedOver(run.store, run.job)) return await reportFailover(run);
   // `final.replace` returns undefined if it was interrupted before it changed any data. The
   // rollback then returns to the step `stop`. After a failed update, there is no step to return to.
-  const results = IsRollback
+  const results = isRollback(run.job)
     ? await run.final.replace(run, sharesToRestore(run))
     : await replaceOnNodes(run, "replace", sharesToRestore(run));
   if (!results) return await report(run, { kind: "interrupted" });
   // The note tells the person what has become of the data that was replaced.
-  const note = IsRollback ? keptNote(results) : undoneNote(results);
+  const note = isRollback(run.job) ? keptNote(results) : undoneNote(results);
   const IsPartial = unrestoredNames(results).length > 0;
   await report(run, { kind: "restored", ...note, IsPartial });
 }
@@ -138,7 +137,7 @@ async function undoStep(run: Run): Promise<void> {
 /** The standby copy has the data from before the job, so a rollback has changed nothing. */
 function reportFailover(run: Run): Promise<void> {
   const Note = "a standby copy has replaced the data";
-  if (run.job.IsRollback) return report(run, { kind: "untouched", failure: { Reason: Note } });
+  if (isRollback(run.job)) return report(run, { kind: "untouched", failure: { Reason: Note } });
   return report(run, { kind: "restored", Note });
 }
 

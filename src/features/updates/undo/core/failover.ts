@@ -7,7 +7,7 @@ import { FleetError } from "@/src/base/errors.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { endJob } from "../../job/core/end_job.ts";
-import type { Job } from "../../job/model/update.ts";
+import { isRollback, type Job, updateJobs } from "../../job/model/update.ts";
 import { beginUndo } from "./undo_steps.ts";
 
 interface Copy {
@@ -21,9 +21,10 @@ interface Copy {
  * @throws FleetError conflict if the copy may have writes of the new version
  */
 export function yieldToFailover(context: ControlContext, copy: Copy): void {
-  for (const { ID: stack, Job: job } of [...context.tx.all("update")]) {
-    const part = job?.Before.Parts.find(({ Name }) => copy.names.includes(Name));
-    if (!job || !part) continue;
+  for (const job of updateJobs(context.tx)) {
+    const stack = job.Stack;
+    const part = job.Before.Parts.find(({ Name }) => copy.names.includes(Name));
+    if (!part) continue;
     const node = nameOfNode(context.tx, part.NodeID);
     const Failure = { Reason: `its data on ${node} was lost, and has failed over to a copy` };
     if (job.Step === "prepare" || job.Step === "stop") {
@@ -36,6 +37,6 @@ export function yieldToFailover(context: ControlContext, copy: Copy): void {
 
 /** A slow copy that has begun before the job can read its last files during the job. */
 function mayBeOfOtherVersion({ at }: Copy, job: Job): boolean {
-  const unchangedUntil = job.IsRollback ? job.ClosedAt : job.Before.StoppedAt;
+  const unchangedUntil = isRollback(job) ? job.ClosedAt : job.Before.StoppedAt;
   return unchangedUntil !== undefined && at > unchangedUntil;
 }

@@ -11,7 +11,7 @@ import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { takenMeanwhile } from "@/src/model/access/rollback_conflicts.ts";
 import { isSameSpec } from "@/src/model/services/significant_spec.ts";
 import { storedVersion } from "@/src/features/stacks/versions/model/stack_lookups.ts";
-import type { Job } from "../../job/model/update.ts";
+import { isRollback, type Job } from "../../job/model/update.ts";
 import {
   checkpointHooks,
   hasData,
@@ -43,7 +43,7 @@ export function restoreServices(context: ControlContext, stack: string, job: Job
   // brought edits of them, the old services must not mount the edited files.
   const isOnlyEdits = wasOnlyEdits(tx, stack, checkpoint);
 
-  const oldVersion = job.IsRollback
+  const oldVersion = isRollback(job)
     ? movedVersion(tx, stack, checkpoint)
     : storedVersion(tx, stack, checkpoint.StackVersion ?? 0);
 
@@ -56,7 +56,7 @@ export function restoreServices(context: ControlContext, stack: string, job: Job
 
   // The old version's deployment succeeds only if these services run again. `Working` names those
   // that ran before the update. A rollback has no such list, so it expects all services.
-  const expected = job.IsRollback ? names : job.Working;
+  const expected = isRollback(job) ? names : job.Working;
   const restarted = expected.filter((name) => !failedIn(past).includes(name));
   restoreOriginals(tx, stack, { checkpoint, isOnlyEdits, mustRun: restarted });
   // If the data is back at the time of `past`, work that has ended since then must be done again.
@@ -69,8 +69,8 @@ export function restoreServices(context: ControlContext, stack: string, job: Job
   // undone (`undoesAfter`), and waits only for the `restarted` services.
   perform(context, "stack.deploy", {
     name: stack,
-    author: job.IsRollback ? job.Author : "fleet",
-    cause: job.IsRollback ? "rollback" : "undo",
+    author: isRollback(job) ? job.Author : "fleet",
+    cause: isRollback(job) ? "rollback" : "undo",
     version: versionWithFilesOf(oldVersion, description),
     data: checkpoint.Data,
     services: [],

@@ -7,15 +7,15 @@ import { timeText } from "@/src/model/meta.ts";
 import type { UndoneNote } from "@/src/features/volumes/replace/model/old_data_words.ts";
 import { endJob } from "../../job/core/end_job.ts";
 import {
-  changeRecord,
   checkpointHooks,
   hasData,
   reservationOf,
   servicesOf,
   setHold,
 } from "../../job/core/records.ts";
-import type { Failure, Job } from "../../job/model/update.ts";
+import { type Failure, isRollback, type Job } from "../../job/model/update.ts";
 import { restoreServices } from "./restore_services.ts";
+import { putJob } from "@/src/core/control/jobs.ts";
 
 const DATA_STAYS = "its data stays as it is, because the app was open again";
 
@@ -33,7 +33,7 @@ export function beginUndo(
     Step: "undo",
     ...(failure && { Failure: failure }),
   };
-  changeRecord(tx, stack, { Job: next });
+  putJob(tx, next);
   if (!hasData(job)) return;
   setHold(tx, servicesOf(tx, stack), "stopped");
   checkpointHooks(tx).beginRestore(context, reservationOf(stack, job));
@@ -53,6 +53,6 @@ export function finishUndo(
     ...(Note && { Note }),
     ...(NewFiles && { NewFiles }),
     ...(IsPartial && { IsPartial }),
-    Outcome: job.IsRollback ? "rolled-back" : "undone",
+    Outcome: isRollback(job) ? "rolled-back" : "undone",
   });
 }

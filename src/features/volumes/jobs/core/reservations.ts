@@ -1,4 +1,4 @@
-/** Reserves and releases the volumes of a backup, restore, check or update. */
+/** Reserves and releases the volumes of a job. */
 import { saveVolume } from "@/src/core/control/volume_places.ts";
 import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
@@ -14,7 +14,10 @@ interface Claim {
   readonly restores: boolean;
 }
 
-const withoutReservation = ({ Job: _, Reserved: __, ...volume }: Volume): Volume => volume;
+export function withoutReservation(volume: Volume): Volume {
+  const { Job: _job, Move: _move, Reserved: _reserved, ...idle } = volume;
+  return idle;
+}
 
 /** Marks the volumes of all parts. This replaces an earlier mark, also an unconverted job. */
 export function reserve(

@@ -20,6 +20,7 @@ import { publicVolume } from "../public_volume.model.ts";
 import { diskUseRoute } from "./disk_use_route.ts";
 import { listRoute } from "./measured_volumes.ts";
 import { backupLookups } from "../../inventory/core/backup_lookups.ts";
+import { moveOf } from "../../moves/move_job.model.ts";
 
 export const volumeRoutes: readonly Route[] = [
   listRoute,
@@ -46,11 +47,13 @@ export const volumeRoutes: readonly Route[] = [
 function volumeDetails(view: View, name: string, nowMs: number) {
   const volume = foundVolume(view, name);
   const { Reserved, ...record } = volume;
+  const job = Reserved && asVolumeJob(Reserved);
+  const Move = moveOf(view, name);
   return {
     ...record,
-    // Clients know a reservation of the volume only in the form of a job.
-    ...(Reserved &&
-      { Job: { ...asVolumeJob(Reserved), ...backupLookups(view)?.progressOf(view, Reserved.ID) } }),
+    // Clients know a reservation of the volume only in the form of a job or a move.
+    ...(job && { Job: { ...job, ...backupLookups(view)?.progressOf(view, job.ID) } }),
+    ...(Move && { Move }),
     Name: name,
     Data: listVolumes(view, nowMs).filter((row) => row.Name === name),
     Backups: backupLookups(view)?.summaryOf(view, volume),

@@ -8,6 +8,7 @@ import type { View } from "@/src/model/view.ts";
 import type { DrainMove, ListedVolume } from "../../inventory/volume_list.model.ts";
 import { planDrainMove } from "./own_move_plans.ts";
 import { isGivenUp } from "./stuck_moves.ts";
+import { reservedMove } from "@/src/core/data/jobs/reservation.ts";
 
 /** Adds `DrainMove` to the rows of the data that a drain of the node moves by itself. */
 export function withDrainMoves(
@@ -38,7 +39,7 @@ interface LeavingData {
 }
 
 function drainMoveOf(view: View, Stack: string, { names, nodeId, nowMs }: LeavingData): DrainMove {
-  const running = names.map((name) => view.get("volume", name)!.Move).find(Boolean);
+  const running = names.map((name) => reservedMove(view.get("volume", name))).find(Boolean);
   if (running) return { Stack, State: "moves", To: nameOfNode(view, running.To) };
   // The record of earlier tries. Without `Failures` they were only refused, which is asked anew.
   const stuck = stuckMoveOf(view, Stack);

@@ -26,7 +26,7 @@ import { liesIn, linkedOut } from "@/src/core/data/location/real_paths.ts";
 import { foldersReadInPart, folderTies } from "@/src/core/data/location/project_folders.ts";
 import { isAllowedOn } from "@/src/core/scheduler/project_home.ts";
 import { isOneOff } from "@/src/model/services/one_off.ts";
-import { checkIdle } from "@/src/core/data/jobs/reservation.ts";
+import { checkIdle, reservedMove } from "@/src/core/data/jobs/reservation.ts";
 import type { Volume, VolumePlace } from "@/src/model/data/volume.ts";
 import {
   droppedFolders,
@@ -73,11 +73,12 @@ export function checkSource(
  * Throws if a folder of a running move is no app's data any more, because the move would empty it.
  * A dropped folder moves only if a person has named it, as before a rollback.
  */
-export function checkStillData(view: View, names: readonly string[], from: string): void {
-  const isNamed = (name: string): boolean => {
-    const { Stack, With, Cause } = view.get("volume", name)?.Move ?? {};
-    return !Stack && !With && !Cause && !isSharedFolder(view, name);
-  };
+export function checkStillData(
+  view: View,
+  { names, from }: { readonly names: readonly string[]; readonly from: string },
+  named: string | undefined,
+): void {
+  const isNamed = (name: string): boolean => name === named && !isSharedFolder(view, name);
   const dropped = droppedFolders(view, names, from).find((name) => !isNamed(name));
   if (dropped === undefined) return;
   throw new FleetError("conflict", `${droppedText(view, dropped)}, so it stays where it is`);
@@ -185,7 +186,7 @@ export function checkMove(
   { from, to, isChosen }: { from: string; to: Node; isChosen: boolean },
 ): void {
   const title = dataTitle(name);
-  if (findVolume(view, name).Move) {
+  if (reservedMove(findVolume(view, name))) {
     throw new FleetError("conflict", `${title}, which the same tasks use, is being moved`);
   }
   checkIdle(findVolume(view, name));

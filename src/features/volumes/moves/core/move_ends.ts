@@ -1,91 +1,93 @@
 /**
- * Records the progress and the end of a move of data to another node, as the leader reports them.
- * The moves of one stack end together, and their success makes the project run on the target.
+ * Stores a move of data to another node, and its progress and end as the leader reports them. The
+ * success of a stack's move makes the project run on the target.
  */
 import { timeText } from "@/src/model/meta.ts";
 import type { View } from "@/src/model/view.ts";
-import type { MoveResult, Volume, VolumeMove } from "@/src/model/data/volume.ts";
+import type { MoveResult, Volume } from "@/src/model/data/volume.ts";
 import type { MoveContext } from "./move_context.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
 import { storedSentence } from "../../inventory/core/volume_records.ts";
 import { maybeMoveHome } from "./project_moves.ts";
 import { forgetStuckMove, noteFailedMove } from "./stuck_moves.ts";
-import { afterFailure, afterSuccess } from "./volume_after_move.ts";
+import { afterSuccess } from "./volume_after_move.ts";
+import { jobOfSource, type MoveJob, movesOfStack } from "../move_job.model.ts";
+import { putJob } from "@/src/core/control/jobs.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
+import { reserve, withoutReservation } from "../../jobs/core/reservations.ts";
 
 export interface MoveEnd {
   readonly id: string;
   readonly result: Partial<MoveResult>;
 }
 
-/** Records the progress of a move. Returns false if the move has ended already. */
-export function progressMove(
-  { tx, nowMs }: MoveContext,
-  { id, move }: ControlArgs<"volume.progress">,
-): boolean {
-  const volumes = movedWith(tx, id);
-  const stop = move.Phase === "switch" && { StoppedAt: timeText(nowMs) };
-  for (const volume of volumes) {
-    tx.update("volume", { ...volume, Move: { ...stop, ...volume.Move!, ...move } });
-  }
-  return volumes.length > 0;
+/** Stores the job, and reserves its volumes. In the step `switch`, that stops their tasks. */
+export function storeMove(tx: Transaction, job: MoveJob): void {
+  putJob(tx, job);
+  const { ID, Kind, StartedAt, Stack, To } = job;
+  const parts = job.Sources.flatMap(({ Names, From }) =>
+    Names.map((Name) => ({ Name, NodeID: From, Slots: [] }))
+  );
+  const onTarget = parts.map(({ Name }) => ({ Name, NodeID: To }));
+  const stopped = job.Step === "switch" ? [...parts, ...onTarget] : [];
+  const reservation = { ID, Kind, StartedAt, To, ...(Stack && { Stack }) };
+  reserve(tx, reservation, { parts, stopped, restores: false });
 }
 
-export function endMoves(
-  context: MoveContext,
-  { others = [], ...first }: ControlArgs<"volume.moved">,
+/** Records the progress of the source `id`. Returns false if the move has ended already. */
+export function progressMove(
+  { tx, nowMs }: MoveContext,
+  { id, move: { Phase, ...sent } }: ControlArgs<"volume.progress">,
 ): boolean {
-  const wasMoving = endMove(context, first);
-  for (const other of others) endMove(context, other);
-  return wasMoving;
+  const job = jobOfSource(tx, id);
+  if (!job) return false;
+  const Sources = job.Sources.map((source) => source.ID === id ? { ...source, ...sent } : source);
+  if (Phase === "switch" && job.Step === "copy") {
+    storeMove(tx, { ...job, Sources, Step: Phase, StoppedAt: timeText(nowMs) });
+  } else putJob(tx, { ...job, Sources });
+  return true;
 }
 
 /**
- * Ends a move. The data is now at the target, unless the result has a `Problem`, in which case it
- * is still at the source. Returns false if the move had already ended; the caller must then not
- * remove any data.
+ * Ends a move with all its sources. The data is now at the target, unless the result has a
+ * `Problem`, in which case it is still at the sources. Returns false if the move had already ended;
+ * the caller must then not remove any data.
  */
 export function endMove(
-  context: MoveContext,
-  { id, result: { Problem, ...result } }: MoveEnd,
+  { tx, nowMs }: MoveContext,
+  { others = [], ...first }: ControlArgs<"volume.moved">,
 ): boolean {
-  const { tx, nowMs } = context;
-  const volumes = movedWith(tx, id);
-  for (const volume of volumes) {
-    const { From, To, Cause } = volume.Move!;
-    const lastMove = { ID: id, From, To, ...(Cause && { Cause }), At: timeText(nowMs), ...result };
-    const ended = Problem === undefined
-      ? afterSuccess(volume, lastMove, nowMs)
-      : afterFailure(volume, { ...lastMove, Problem: storedSentence(Problem) });
-    tx.update("volume", ended);
+  const job = jobOfSource(tx, first.id);
+  if (!job) return false;
+  tx.remove("job", job.ID);
+  const { To, Cause, Stack } = job;
+  const { Problem } = first.result;
+  for (const { ID, From, Names } of job.Sources) {
+    const figures = [first, ...others].find(({ id }) => id === ID)?.result;
+    const lastMove = { ID, From, To, ...(Cause && { Cause }), At: timeText(nowMs), ...figures };
+    for (const stored of Names.flatMap((name) => tx.get("volume", name) ?? [])) {
+      const volume = withoutReservation(stored);
+      // After a failure the standby copies stay, because the move may have lost its source.
+      const ended = Problem === undefined
+        ? afterSuccess(volume, lastMove, nowMs)
+        : { ...volume, LastMove: { ...lastMove, Problem: storedSentence(Problem) } };
+      tx.update("volume", ended);
+    }
   }
-  const move = volumes[0]?.Move;
-  if (move?.Stack === undefined) return move !== undefined;
+  if (Stack === undefined) return true;
   if (Problem !== undefined) {
-    failRestOfStack(context, move.Stack, Problem);
-    if (move.Cause) noteFailedMove(tx, move.Stack, move.Cause, Problem);
-  } else if (hasStackArrived(tx, move.Stack, move)) {
-    maybeMoveHome(tx, move.Stack, move.To, move.Cause);
-    forgetStuckMove(tx, move.Stack);
+    if (Cause) noteFailedMove(tx, Stack, Cause, Problem);
+  } else if (hasStackArrived(tx, Stack, job)) {
+    maybeMoveHome(tx, Stack, To, Cause);
+    forgetStuckMove(tx, Stack);
   }
   return true;
 }
 
-/** The volumes that move together. */
-const movedWith = (view: View, id: string) =>
-  [...view.all("volume")].filter(({ Move }) => Move?.ID === id);
-
-/** Ends only the first of the stack's other moves, because `endMove` calls this function again. */
-function failRestOfStack(context: MoveContext, stack: string, problem: string): void {
-  const next = [...context.tx.all("volume")]
-    .find(({ Move }) => Move?.Stack === stack);
-  if (next) endMove(context, { id: next.Move!.ID, result: { Problem: problem } });
-}
-
 /** Whether no data of the stack still moves, and none has failed to move since `move` began. */
-function hasStackArrived(view: View, stack: string, move: VolumeMove): boolean {
+function hasStackArrived(view: View, stack: string, move: MoveJob): boolean {
   const isLeftBehind = ({ LastMove, Places }: Volume) =>
     LastMove?.Problem && LastMove.At >= move.StartedAt &&
     Places.some((place) => place.Users?.some((user) => user.Stack === stack));
-  return ![...view.all("volume")]
-    .some((volume) => volume.Move?.Stack === stack || isLeftBehind(volume));
+  return movesOfStack(view, stack).length === 0 && ![...view.all("volume")].some(isLeftBehind);
 }

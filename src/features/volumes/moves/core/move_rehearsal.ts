@@ -7,6 +7,7 @@ import { liesIn } from "@/src/core/data/location/real_paths.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
 import { moveVolume } from "./volume_moves.ts";
 import type { DataOnNode } from "../../jobs/stack_data.model.ts";
+import { jobOfSource, moveOf } from "../move_job.model.ts";
 
 interface RehearsedMove {
   readonly plan: StackMoveAnswer;
@@ -19,7 +20,7 @@ export function rehearseMove(view: View, stack: string, to: string, nowMs: numbe
   const context = rehearsal(view, nowMs);
   const plan = tryStackMove(context, { name: stack, to });
   const data = plan.Moves.flatMap(({ Names }) => Names)
-    .map((Name) => ({ Name, NodeID: context.tx.get("volume", Name)!.Move!.From }));
+    .map((Name) => ({ Name, NodeID: moveOf(context.tx, Name)!.From }));
   return { plan, data: outermostParts(view, data) };
 }
 
@@ -28,11 +29,11 @@ export function rehearseVolumeMove(
   view: View,
   args: ControlArgs<"volume.move">,
   nowMs: number,
-): { to: string; names: string[] } {
+): { to: string; names: readonly string[] } {
   const context = rehearsal(view, nowMs);
   const { id, to } = moveVolume(context, args);
-  const moving = [...context.tx.all("volume")].filter(({ Move }) => Move?.ID === id);
-  return { to, names: moving.map(({ ID }) => ID).sort() };
+  const { Sources } = jobOfSource(context.tx, id)!;
+  return { to, names: Sources.find(({ ID }) => ID === id)!.Names };
 }
 
 /** Leaves out data that lies inside other data. Of two names for one folder, the first stays. */

@@ -26,6 +26,7 @@ import { hasKnownDataInTheWay } from "./arriving_parts.ts";
 import { endMove } from "./move_ends.ts";
 import { maybeMoveHome } from "./project_moves.ts";
 import { tryStackMove } from "./stack_moves.ts";
+import { movesOfStack } from "../move_job.model.ts";
 
 /** A drain tries at most this many nodes for one app, the best first. */
 const MAX_TARGETS = 10;
@@ -175,8 +176,8 @@ function whyPartStays(
 ): string | undefined {
   // This transaction shows the state after the move, and is thrown away.
   const after = new Transaction(view, nowMs);
-  for (const { Move } of [...view.all("volume")]) {
-    if (Move?.Stack === stack) endMove({ tx: after, nowMs, newId }, { id: Move.ID, result: {} });
+  for (const { ID: id } of movesOfStack(view, stack)) {
+    endMove({ tx: after, nowMs, newId }, { id, result: {} });
   }
   // A stray is a service on another node than the home. If it must stay there, `reason` says why.
   for (const { service, reason } of straysOf(after, stack, home, nowMs)) {

@@ -10,17 +10,17 @@ import { finishedTasks } from "@/src/model/tasks/task_endings.ts";
 import { isTerminal } from "@/src/model/tasks/task_state.ts";
 import type { View } from "@/src/model/view.ts";
 import { isStoppedAtEngine } from "@/src/model/containers/engine_stop.ts";
-import type { NodeMove } from "./stack_volume_moves.ts";
+import type { MoveSource } from "../move_job.model.ts";
 
 /** One line for each move, and then one for each service that follows its data. */
 export function moveLines(
   view: View,
-  moves: readonly NodeMove[],
+  moves: readonly MoveSource[],
   followers: readonly string[],
   target: Node,
 ): string[] {
   const targetName = nodeName(target);
-  const dataLines = moves.map(({ names, from }) =>
+  const dataLines = moves.map(({ Names: names, From: from }) =>
     `${names.map(dataTitle).join(", ")}: from ${nameOfNode(view, from)} to ${targetName}`
   );
   const serviceLines = followers.filter((name) => view.byName("service", name)).sort().map((name) =>

@@ -17,18 +17,13 @@ import { maybeMoveHome } from "./project_moves.ts";
 import { projectOf } from "@/src/model/stacks/project_home.ts";
 import { visitorsAdvice } from "@/src/features/floating/model/app_address.ts";
 import type { View } from "@/src/model/view.ts";
-import {
-  mergeMovesByNode,
-  type NodeMove,
-  type OwnMove,
-  type StackMove,
-  startVolumeMoves,
-} from "./stack_volume_moves.ts";
+import { type OwnMove, type StackMove, startVolumeMoves } from "./stack_volume_moves.ts";
 import { outsideWarnings } from "@/src/core/data/location/outside_containers.ts";
 import { moveLines, subnetAdvice } from "./stack_move_lines.ts";
 import { restOfProject } from "./rest_of_project.ts";
 import type { StackMoveAnswer } from "../stack_move.model.ts";
 import { projectWarning } from "../../inventory/core/inner_folders.ts";
+import { movesOfStack, type MoveSource } from "../move_job.model.ts";
 
 /**
  * Starts one move for each node that has data, unless any of them is refused. Data stays if a
@@ -57,14 +52,13 @@ export function tryStackMove(
   checkStackExists(tx, stack);
   const target = find(tx, "node", to);
   const data = stackDatasets(tx, stack);
-  const movingVolumes = [...tx.all("volume")].filter((volume) => volume.Move);
-  const alreadyMoving = new Set(movingVolumes.map((volume) => volume.ID));
-  const request: StackMove = { stack, to, target, data, alreadyMoving, leaderMove };
+  const [running] = movesOfStack(tx, stack);
+  const request: StackMove = { stack, to, target, data, running, leaderMove };
 
   const obstacles = obstaclesOfStack(tx, request);
   const started = startVolumeMoves(context, request);
-  const nodeMoves = mergeMovesByNode(tx, request);
-  const Moves = nodeMoves.map((move) => ({ ID: move.id, Names: move.names }));
+  const nodeMoves = movesOfStack(tx, stack).flatMap(({ Sources }) => Sources);
+  const Moves = nodeMoves.map(({ ID, Names }) => ({ ID, Names }));
 
   const servicesWithData = data.flatMap(({ slots }) => slots.map(serviceOfSlot));
   const unbound = unboundServices(tx, stack, servicesWithData);
@@ -78,7 +72,7 @@ export function tryStackMove(
     lines.push(...unbound.map((name) => `service ${name}: has no data to follow`));
   }
   // A warning of the plan names a part that cannot move, and needs consent. A project does move.
-  lines.push(...nodeMoves.flatMap(({ names, from }) => projectWarning(tx, names, from) ?? []));
+  lines.push(...nodeMoves.flatMap(({ Names, From }) => projectWarning(tx, Names, From) ?? []));
   const homeFollowers = withoutData.Project?.Followers ?? [];
   lines.push(...adviceLines(tx, request, [...dataFollowers, ...homeFollowers].sort()));
   return {
@@ -118,9 +112,9 @@ function obstaclesOfStack(tx: Transaction, { stack, target }: StackMove): string
 }
 
 /** The names of the services whose data moves. */
-function servicesUsing(view: View, moves: readonly NodeMove[]): string[] {
+function servicesUsing(view: View, moves: readonly MoveSource[]): string[] {
   const slots = moves.flatMap((move) =>
-    move.names.flatMap((name) => slotsOn(view, name, move.from))
+    move.Names.flatMap((name) => slotsOn(view, name, move.From))
   );
   return [...new Set(slots.map(serviceOfSlot))];
 }

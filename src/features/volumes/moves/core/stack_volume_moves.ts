@@ -1,7 +1,4 @@
-/**
- * Starts the moves of a stack's volumes and folders, and merges them into one move for each source
- * node. The moves of all nodes are one job.
- */
+/** Starts the move of a stack's volumes and folders: one job, with a source for each node. */
 import { FleetError, messageOf } from "@/src/base/errors.ts";
 import type { MoveContext } from "./move_context.ts";
 import { companions } from "@/src/core/data/failover/companions.ts";
@@ -11,12 +8,18 @@ import { dataTitle } from "@/src/model/data/task_data.ts";
 import { isReplica } from "@/src/model/data/volume_backup.ts";
 import { slotsOn } from "../../inventory/core/data_owners.ts";
 import type { stackDatasets } from "../../inventory/core/stack_data.ts";
-import { moveVolume } from "./volume_moves.ts";
+import { checkedMove } from "./volume_moves.ts";
 import { maybeMoveHome } from "./project_moves.ts";
 import type { Node } from "@/src/model/nodes/node.ts";
-import type { MoveCause, Volume, VolumeMove } from "@/src/model/data/volume.ts";
+import type { MoveCause } from "@/src/model/data/volume.ts";
 import { recordOfProject } from "@/src/model/stacks/project_home.ts";
 import type { View } from "@/src/model/view.ts";
+import { reservedMove } from "@/src/core/data/jobs/reservation.ts";
+import { type MoveJob, movesOfStack, type MoveSource } from "../move_job.model.ts";
+import { storeMove } from "./move_ends.ts";
+import { putJob } from "@/src/core/control/jobs.ts";
+import { timeText } from "@/src/model/meta.ts";
+import { compareText } from "@/src/base/compare_text.ts";
 
 /** A move that the leader starts by itself takes only the data of the node `from`. */
 export interface OwnMove {
@@ -31,17 +34,10 @@ export interface StackMove {
   readonly target: Node;
   /** The stack's volumes and folders, once for each node that has them. */
   readonly data: ReturnType<typeof stackDatasets>;
-  /** The names of all volumes in the cluster that were moving before this request. */
-  readonly alreadyMoving: ReadonlySet<string>;
+  /** The stack's move that ran before this request, if there is one. */
+  readonly running: MoveJob | undefined;
   /** Undefined if a person has asked for the move. */
   readonly leaderMove: OwnMove | undefined;
-}
-
-/** The one move that takes all of the stack's data from the node `from`. */
-export interface NodeMove {
-  readonly id: string;
-  readonly from: string;
-  readonly names: string[];
 }
 
 /** Starts a move for all data that is not on the target yet. Data that must stay gets a warning. */
@@ -56,8 +52,8 @@ export function startVolumeMoves(
   const refusals = new Set<string>();
   for (const { name, host, place } of request.data) {
     if (leaderMove && place.NodeID !== leaderMove.from) continue;
-    const move = tx.get("volume", name)!.Move;
-    if (move && isOfOtherRequest(request, name, move)) {
+    const move = reservedMove(tx.get("volume", name));
+    if (move && (move.Stack !== request.stack || move.To !== to)) {
       problems.push(
         `${dataTitle(name)} is being moved to ${nameOfNode(tx, move.To)}: wait for that`,
       );
@@ -78,13 +74,12 @@ export function startVolumeMoves(
     refusals.add(refusal);
     problems.push(`${dataTitle(name)} cannot move: ${refusal}`);
   }
+  // A person who asks for a move that the leader has begun takes it over, so its `Cause` goes.
+  if (request.running?.Cause) {
+    const { Cause: _, ...job } = request.running;
+    putJob(tx, { ...job, ...(leaderMove && { Cause: leaderMove.cause }) });
+  }
   return { warnings, problems };
-}
-
-/** Whether the move ran before the request, which is no mere repetition: same stack, same target. */
-function isOfOtherRequest(request: StackMove, name: string, move: VolumeMove): boolean {
-  const isRepeated = move.Stack === request.stack && move.To === request.to;
-  return request.alreadyMoving.has(name) && !isRepeated;
 }
 
 /** Why the data belongs to its node by its nature, if it does. */
@@ -114,21 +109,15 @@ function tryVolumeMove(
 ): string | undefined {
   const { tx } = context;
   const { stack, to } = request;
-  const isStackMoving = [...request.alreadyMoving]
-    .some((other) => tx.get("volume", other)!.Move!.Stack === stack);
-  if (isStackMoving) return `other data of ${stack} is being moved: wait for that`;
-  // A refused move must leave no trace, because the next ones would report it.
+  if (request.running) return `other data of ${stack} is being moved: wait for that`;
+  // This transaction is thrown away. The project's node changes when the data has arrived.
   const attempt = new Transaction(tx, tx.nowMs);
   try {
     // A service that uses its machine's paths, devices or network is bound to the project's node.
     // It is no obstacle if the whole project moves.
     maybeMoveHome(attempt, stack, to);
     const cause = causeOf(tx, request);
-    const { id } = moveVolume({ ...context, tx: attempt }, { name, to, cause });
-    // Only the moves are taken from the attempt. The project's node changes when the data has arrived.
-    for (const { ID, Move } of [...attempt.all("volume")]) {
-      if (Move?.ID === id) tx.update("volume", { ...tx.get("volume", ID)!, Move });
-    }
+    addToMove(context, request, checkedMove(attempt, { name, to, cause }));
     return undefined;
   } catch (error) {
     if (!(error instanceof FleetError)) throw error;
@@ -142,24 +131,28 @@ function causeOf(view: View, { stack, to, leaderMove }: StackMove): MoveCause | 
   return recordOfProject(view, stack)?.Away?.HomeID === to ? "return" : undefined;
 }
 
-/** Makes the stack's moves from one node a single move, which switches all of its data or none. */
-export function mergeMovesByNode(tx: Transaction, request: StackMove): NodeMove[] {
-  const { stack, alreadyMoving, leaderMove } = request;
-  const isNew = (volume: Volume) => !alreadyMoving.has(volume.ID);
-  const moving = [...tx.all("volume")]
-    .filter((volume) => volume.Move && (volume.Move.Stack === stack || isNew(volume)))
-    .sort((a, b) => a.ID < b.ID ? -1 : 1);
-  const merged: NodeMove[] = [];
-  for (const [from, volumes] of Map.groupBy(moving, (volume) => volume.Move!.From)) {
-    // All get the id of the first move. `With` named the volume that a companion follows.
-    // A person who asks for a move that the leader has begun takes it over, so its `Cause` goes.
-    const { With: _with, Cause: _cause, ...firstMove } = volumes[0]!.Move!;
-    const Move = { ...firstMove, Stack: stack, ...(leaderMove && { Cause: leaderMove.cause }) };
-    for (const volume of volumes) {
-      const wasBegunByLeader = volume.Move!.Cause !== undefined;
-      if (isNew(volume) || wasBegunByLeader) tx.update("volume", { ...volume, Move });
-    }
-    merged.push({ id: firstMove.ID, from, names: volumes.map((volume) => volume.ID) });
-  }
-  return merged;
+/** Adds data to the stack's job, or creates the job with it. */
+function addToMove(
+  { tx, nowMs, newId }: MoveContext,
+  { stack, to, leaderMove }: StackMove,
+  { From, Names }: Pick<MoveSource, "From" | "Names">,
+): void {
+  const [job] = movesOfStack(tx, stack);
+  const ofNode = job?.Sources.find((source) => source.From === From);
+  const source = {
+    ID: ofNode?.ID ?? newId(),
+    From,
+    Names: [...ofNode?.Names ?? [], ...Names].sort(),
+  };
+  const otherSources = job?.Sources.filter((other) => other !== ofNode) ?? [];
+  storeMove(tx, {
+    ID: job?.ID ?? source.ID,
+    Kind: "move",
+    Stack: stack,
+    StartedAt: timeText(nowMs),
+    To: to,
+    Sources: [...otherSources, source].sort((a, b) => compareText(a.Names[0]!, b.Names[0]!)),
+    ...(leaderMove && { Cause: leaderMove.cause }),
+    Step: "copy",
+  });
 }

@@ -1,4 +1,4 @@
-/** Computes a volume's record after a move to another node has succeeded or failed. */
+/** Computes a volume's record after a move to another node has succeeded. */
 import type { Volume, VolumePlace } from "@/src/model/data/volume.ts";
 import { isLeft, placeOfSlot, placeOn, timeOfUse } from "@/src/core/data/location/places.ts";
 import { lossToKeep } from "@/src/core/data/failover/emptied_copies.ts";
@@ -6,20 +6,13 @@ import { backupsFollow, inNewFolder } from "../../inventory/core/volume_records.
 
 type LastMove = NonNullable<Volume["LastMove"]>;
 
-/** The standby copies stay, because the move may have failed by the loss of its source. */
-export function afterFailure(volume: Volume, lastMove: LastMove): Volume {
-  const { Move: _, ...rest } = volume;
-  return { ...rest, LastMove: lastMove };
-}
-
 export function afterSuccess(volume: Volume, lastMove: LastMove, nowMs: number): Volume {
-  const { Move: _, ...rest } = volume;
   const { From: from, To: to } = lastMove;
   const otherPlaces = volume.Places
     .filter((place) => place.NodeID !== from && place.NodeID !== to)
     .map((place) => place.NewerOn === from ? { ...place, NewerOn: to } : place);
   return {
-    ...rest,
+    ...volume,
     // Scheduled backups go on with the data on the target.
     ...backupsFollow(volume, from, to),
     LastMove: lastMove,

@@ -1,7 +1,4 @@
-/**
- * Starts a move of a volume or folder. Starting only checks the request and stores the move in the
- * volumes' records.
- */
+/** Starts a move of a volume or folder. Starting only checks the request and stores the job. */
 import { FleetError, withCause } from "@/src/base/errors.ts";
 import { timeText } from "@/src/model/meta.ts";
 import { type Node, nodeName } from "@/src/model/nodes/node.ts";
@@ -23,6 +20,8 @@ import {
   checkStillData,
 } from "./move_checks.ts";
 import { checkNoOtherApp } from "../../inventory/core/inner_folders.ts";
+import { moveOf } from "../move_job.model.ts";
+import { storeMove } from "./move_ends.ts";
 
 type MoveRequest = ControlArgs<"volume.move"> & {
   /** Given for the move of a drain, and for an app's return to its home. */
@@ -35,48 +34,60 @@ type MoveRequest = ControlArgs<"volume.move"> & {
  * @throws FleetError not-found, conflict, invalid, unavailable
  */
 export function moveVolume(
-  context: MoveContext,
-  { name, from, to, isForDrain, cause = isForDrain ? "drain" : undefined }: MoveRequest,
+  { tx, nowMs, newId }: MoveContext,
+  request: ControlArgs<"volume.move">,
 ): { id: string; to: string } {
-  const { tx, nowMs, newId } = context;
-  const volume = findVolume(tx, name);
-  if (volume.Move) return joinRunningMove(tx, name, volume.Move, to);
-  const place = choosePlace(tx, volume, from, "--from");
-  if (!tx.get("node", place.NodeID)) {
+  const { name, to, isForDrain } = request;
+  const running = moveOf(tx, name);
+  if (running) return joinRunningMove(tx, name, running, to);
+  const { To, ...source } = checkedMove(tx, request);
+  const ID = newId();
+  storeMove(tx, {
+    ID,
+    Kind: "move",
+    StartedAt: timeText(nowMs),
+    To,
+    Sources: [{ ID, ...source }],
+    Named: name,
+    ...(isForDrain && { Cause: "drain" }),
+    Step: "copy",
+  });
+  return { id: ID, to: To };
+}
+
+/** The data that would move, with its two nodes. @throws FleetError the refusal of the move */
+export function checkedMove(
+  view: View,
+  { name, from, to, isForDrain, cause = isForDrain ? "drain" : undefined }: MoveRequest,
+): { From: string; To: string; Names: string[] } {
+  const volume = findVolume(view, name);
+  const place = choosePlace(view, volume, from, "--from");
+  if (!view.get("node", place.NodeID)) {
     throw new FleetError(
       "conflict",
-      `${dataTitle(name)} is on ${nameOfPlace(tx, place)}, which was removed: join it again first`,
+      `${dataTitle(name)} is on ${
+        nameOfPlace(view, place)
+      }, which was removed: join it again first`,
     );
   }
   // This throws if the source cannot send the data.
-  checkedNode(tx, place.NodeID);
-  const target = to === undefined ? bestTarget(tx, name, place.NodeID) : checkedNode(tx, to);
+  checkedNode(view, place.NodeID);
+  const target = to === undefined ? bestTarget(view, name, place.NodeID) : checkedNode(view, to);
   if (place.NodeID === target.ID) {
     throw new FleetError("conflict", `${dataTitle(name)} is on ${nodeName(target)} already`);
   }
   // Companions are the volumes and folders that must be of one moment, so they move together.
-  const names = companions(tx, name, place.NodeID);
-  for (const companion of names) checkSource(tx, companion, place.NodeID, names);
-  checkNoReaderLeft(tx, names, { From: place.NodeID, To: target.ID, Cause: cause });
-  checkPartReadersFollow(tx, names, { from: place.NodeID, to: target });
-  checkNoOtherApp(tx, names, { From: place.NodeID, To: target.ID });
+  const names = companions(view, name, place.NodeID);
+  for (const companion of names) checkSource(view, companion, place.NodeID, names);
+  checkNoReaderLeft(view, names, { From: place.NodeID, To: target.ID, Cause: cause });
+  checkPartReadersFollow(view, names, { from: place.NodeID, to: target });
+  checkNoOtherApp(view, names, { From: place.NodeID, To: target.ID });
   const isChosen = from !== undefined && to !== undefined;
-  const id = newId();
   for (const companion of names) {
-    checkMove(tx, companion, { from: place.NodeID, to: target, isChosen });
-    const Move = {
-      ID: id,
-      From: place.NodeID,
-      To: target.ID,
-      ...(companion === name ? {} : { With: name }),
-      ...(isForDrain && { Cause: "drain" as const }),
-      Phase: "copy" as const,
-      StartedAt: timeText(nowMs),
-    };
-    tx.update("volume", { ...findVolume(tx, companion), Move });
+    checkMove(view, companion, { from: place.NodeID, to: target, isChosen });
   }
-  checkStillData(tx, names, place.NodeID);
-  return { id, to: target.ID };
+  checkStillData(view, { names, from: place.NodeID }, isForDrain ? undefined : name);
+  return { From: place.NodeID, To: target.ID, Names: [...names].sort() };
 }
 
 /** A repeated request gets the running move. @throws FleetError conflict for another target */

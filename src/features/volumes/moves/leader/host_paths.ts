@@ -11,6 +11,7 @@ import type { VolumeMove } from "@/src/model/data/volume.ts";
 import { callWithRetries, type JobLink } from "../../jobs/job_link.calls.ts";
 import { DATA_CALLS } from "../../jobs/data_calls.model.ts";
 import { runningTasksWith } from "./pull_images.ts";
+import { reservedMove } from "@/src/core/data/jobs/reservation.ts";
 
 const MAX_PATHS = 50;
 
@@ -21,7 +22,9 @@ export async function checkHostPaths(
   names: readonly string[],
 ): Promise<void> {
   const { store } = link;
-  const arriving = [...store.all("volume")].filter(({ Move }) => Move?.To === move.To);
+  const arriving = [...store.all("volume")].filter((volume) =>
+    reservedMove(volume)?.To === move.To
+  );
   const mounts = names.flatMap((name) => runningTasksWith(store, name, move.From))
     .flatMap((task) => bindSources(task).map((source) => ({ task, path: cleanPath(source) })))
     .filter(({ path }) => isDataName(path) && !arriving.some(({ ID }) => overlaps(ID, path)));

@@ -37,6 +37,7 @@ import type { MoveEnd } from "../core/move_ends.ts";
 import { checkStillData } from "../core/move_checks.ts";
 import { checkNoOtherApp, stayingWithProject } from "../../inventory/core/inner_folders.ts";
 import { stackLookups } from "../../jobs/stack_lookups.model.ts";
+import { jobOfSource, moveFrom, type MoveJob } from "../move_job.model.ts";
 
 /**
  * Maximum number of copy passes while the tasks are still running. No further pass follows one that
@@ -56,17 +57,11 @@ const MAX_MOVING = 8;
 
 const PROGRESS_MS = 2_000;
 
-/** The volumes and folders that move together from one node. */
-export interface StoredMove {
-  /** As it was when this leader took it up. */
-  readonly move: VolumeMove;
-  readonly names: readonly string[];
-}
-
 export interface MoveRun {
   /** The leader's access to the store and the nodes. Its calls count as the job's progress. */
   readonly work: VolumeWork;
-  readonly moves: readonly StoredMove[];
+  /** As it was when this leader took it up. */
+  readonly job: MoveJob;
   /** Aborted when the job has ended, or this manager no longer leads. */
   readonly signal: AbortSignal;
   /** Aborted only when this manager no longer leads. */
@@ -76,7 +71,9 @@ export interface MoveRun {
 }
 
 /** One source's share of the job. */
-interface RunningMove extends StoredMove, Omit<MoveRun, "moves">, JobLink {
+interface RunningMove extends MoveRun, JobLink {
+  readonly move: VolumeMove;
+  readonly names: readonly string[];
   /** The source. */
   readonly nodeId: string;
   readonly sent: {
@@ -92,20 +89,21 @@ type Sources = readonly RunningMove[];
 export const moveJob: JobKind<MoveRun, Sources> = {
   maxAtOnce: MAX_MOVING,
   retryMs: RETRY_MS,
-  open: ({ moves, ...run }) =>
-    moves.map((stored) => ({
+  open: (run) =>
+    run.job.Sources.map((source) => ({
       ...run.work.options,
       ...run,
-      ...stored,
+      move: moveFrom(run.job, source),
+      names: source.Names,
       limits: LIMITS,
-      nodeId: stored.move.From,
+      nodeId: source.From,
       sent: { bytes: 0 },
     })),
   steps: beginWith(beforeStop(prepareMove))
     .followedBy(beforeStop(copyWhileTasksRun))
     // The copy can have taken hours.
     .followedBy(beforeStop(refuseOlderFiles))
-    .followedBy(beforeStop(stopTasks))
+    .followedBy(stopTasks)
     .followedBy(forAllSources(sendLastChanges))
     .followedBy(forAllSources(confirmSent))
     .followedBy(replaceOnTarget)
@@ -118,7 +116,7 @@ function forAllSources(step: (running: RunningMove) => Promise<void>) {
     onAllNodes(sources[0]!, sources, (running, { signal }) => step({ ...running, signal }));
 }
 
-/** Skips the step for the sources whose tasks an earlier leader has stopped. */
+/** Skips the step if an earlier leader has stopped the tasks. */
 function beforeStop(step: (running: RunningMove) => Promise<void>) {
   return forAllSources(async (running) => {
     if (running.move.Phase === "copy") await step(running);
@@ -267,7 +265,9 @@ async function copyWhileTasksRun(running: RunningMove): Promise<void> {
 }
 
 /** The stored phase makes the cluster stop the tasks. */
-async function stopTasks({ work, move }: RunningMove): Promise<void> {
+async function stopTasks(sources: Sources): Promise<void> {
+  const { work, move } = sources[0]!;
+  if (move.Phase === "switch") return;
   const progress = { id: move.ID, move: { Phase: "switch" } } as const;
   const isMoving = await work.options.perform("volume.progress", progress);
   if (!isMoving) throw new FleetError("canceled", "the move has ended");
@@ -290,7 +290,7 @@ async function confirmSent(running: RunningMove): Promise<void> {
   const { store, move } = running;
   const { names } = running.sent.last;
   const { ID: id, From: from, StartedAt: at } = move;
-  checkStillData(store, running.names, from);
+  checkStillData(store, { names: running.names, from }, move.Cause ? undefined : running.job.Named);
   // A reader or another app can have been deployed during the copy.
   checkNoReaderLeft(store, running.names, move);
   checkNoOtherApp(store, running.names, move);
@@ -340,8 +340,8 @@ async function storeSuccess(sources: Sources): Promise<void> {
   if (await work.options.perform("volume.moved", { ...first!, others })) onMoved();
 }
 
-function successOf({ store, clock, move, names, sent }: RunningMove): MoveEnd {
-  const stoppedMs = timeMs(store.get("volume", names[0]!)?.Move?.StoppedAt) || clock.now();
+function successOf({ store, clock, move, sent }: RunningMove): MoveEnd {
+  const stoppedMs = timeMs(jobOfSource(store, move.ID)?.StoppedAt) || clock.now();
   const PauseMs = Math.max(0, clock.now() - stoppedMs);
   const LastBytes = sent.last?.bytes ?? 0;
   return { id: move.ID, result: { PauseMs, Bytes: sent.bytes + LastBytes, LastBytes } };

@@ -7,7 +7,7 @@ import { timeMs } from "@/src/model/meta.ts";
 import { MOVED_KEPT_MS, type Volume } from "@/src/model/data/volume.ts";
 import { DATA_CALLS } from "../../jobs/data_calls.model.ts";
 import { noteFailure, type VolumeWork } from "../../jobs/volume_work.leader.ts";
-import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
+import { reservationOf, reservedMove } from "@/src/core/data/jobs/reservation.ts";
 import { isSharedFolder } from "@/src/core/data/location/current_data.ts";
 import { stayingWithProject } from "../../inventory/core/inner_folders.ts";
 
@@ -19,7 +19,9 @@ const ASK_EVERY_MS = 60_000;
  */
 function isMovedAway(volume: Volume): boolean {
   const lastMove = volume.LastMove;
-  if (lastMove === undefined || lastMove.Problem !== undefined || volume.Move) return false;
+  if (lastMove === undefined || lastMove.Problem !== undefined || reservedMove(volume)) {
+    return false;
+  }
   // A reservation is the claim of a running job, such as a restore, to the data on one node.
   if (reservationOf(volume)?.NodeID === lastMove.From) return false;
   // `Places` has an entry for each node with the volume. `UsedAt` is a task's last start there.

@@ -14,6 +14,7 @@ import { runMoves } from "./run_moves.ts";
 import { type LeaderVolumesOptions, VolumeWork } from "../../jobs/volume_work.leader.ts";
 import { FEATURES } from "@/src/wiring/features.ts";
 import { OWN_LEVELS } from "@/src/model/upgrade/format.ts";
+import { moveOf } from "../move_job.model.ts";
 
 const OFFER = {
   port: 1,
@@ -75,7 +76,12 @@ function world(
     runMoves(work, leading.signal);
     return () => leading.abort();
   };
-  const volume = (name = "data") => store.get("volume", name);
+  /** The record with its running move, as clients see it. */
+  const volume = (name = "data") => {
+    const stored = store.get("volume", name);
+    const Move = moveOf(store, name);
+    return stored && { ...stored, ...(Move && { Move }) };
+  };
   const beginMove = (to: string, name = "data") =>
     call("volume.move" as "volume.moved", { name, to } as never);
   const beginDrain = () =>

@@ -12,6 +12,7 @@ import { isTerminal } from "@/src/model/tasks/task_state.ts";
 import type { Applied, View } from "@/src/model/view.ts";
 import type { Volume, VolumePlace } from "@/src/model/data/volume.ts";
 import { isCopied } from "@/src/core/data/standby/covered_data.ts";
+import { reservedMove } from "@/src/core/data/jobs/reservation.ts";
 
 /** What the leader can promise about a volume's data on one node. */
 type Standing =
@@ -79,7 +80,7 @@ function standingOn(view: View, volume: Volume | undefined, nodeId: string): Sta
 
 function canBeReplaced(view: View, volume: Volume, place: VolumePlace): boolean {
   const hasStandbyCopies = isCopied(view, volume) || !!volume.Copies?.length;
-  const isMovingOrFailingOver = !!(volume.Move || place.Adopting);
+  const isMovingOrFailingOver = !!(reservedMove(volume) || place.Adopting);
   const isMissingOrGivenUp = !!(place.GoneAt || place.Dismissed);
   const isOnNetworkStorage = !!place.Shared;
   const hasNewerDataElsewhere = !!place.NewerOn;

@@ -35,6 +35,9 @@ import { checkIdle } from "@/src/core/data/jobs/reservation.ts";
 import { controlFeatures } from "@/src/core/control/feature.ts";
 import { isReady } from "@/src/core/data/location/reach.ts";
 import { droppedFolders, droppedText } from "@/src/core/data/location/current_data.ts";
+import { addFailover, dropEndedFailovers } from "./failover_job.ts";
+import { findJob } from "@/src/model/job.ts";
+import { putJob } from "@/src/core/control/jobs.ts";
 
 /**
  * Assigns the copies on the node `nodeId` to the tasks whose data is lost, for all their volumes at
@@ -63,6 +66,7 @@ export function beginFailover(
     const marked = handover ? withHandover(volume, set.from, handover) : withoutHandovers(volume);
     tx.update("volume", withPlace(marked, place));
   }
+  addFailover(tx, nodeId, set.names);
   return null;
 }
 
@@ -180,6 +184,16 @@ export function endFailover(
     const isOriginalGone = !!placeOn(next, from)?.GoneAt;
     saveVolume(tx, isOriginalGone ? withoutPlace(next, from) : next);
   }
+  dropEndedFailovers(tx, nodeId);
+  return null;
+}
+
+export function noteFailoverProblem(
+  { tx }: ControlContext,
+  { id, problem }: ControlArgs<"volume.take-over-stuck">,
+): null {
+  const job = findJob(tx, id, ["failover"]);
+  if (job) putJob(tx, { ...job, Problem: storedSentence(problem) });
   return null;
 }
 

@@ -1,39 +1,40 @@
 /** The job of a failover: a node adopts the standby copies that the leader has chosen. */
 import { FleetError, kindOf, withCause } from "@/src/base/errors.ts";
 import { droppedFolders, droppedText } from "@/src/core/data/location/current_data.ts";
-import { placeOn } from "@/src/core/data/location/places.ts";
-import { serviceOfSlot } from "@/src/core/data/location/task_data.ts";
-import { overlaps } from "@/src/model/data/task_data.ts";
-import { timeMs, timeText } from "@/src/model/meta.ts";
-import type { Applied, View } from "@/src/model/view.ts";
 import { beginWith, type JobKind, JobRunner } from "@/src/roles/manager/job_runner.ts";
 import type { JobLimits, JobLink } from "../../jobs/job_link.calls.ts";
 import type { LeaderVolumesOptions, VolumeWork } from "../../jobs/volume_work.leader.ts";
 import { replaceOnNodes } from "../../replace/calls/replace_steps.ts";
 import { foldersOfOthers } from "../../inventory/core/inner_folders.ts";
+import { isNodeReady, pendingNames } from "../core/failover_job.ts";
+import { findJob } from "@/src/model/job.ts";
+import { abortable } from "@/src/base/abortable.ts";
+import { storedSentence } from "../../inventory/core/volume_records.ts";
 
 /** A call gets one attempt, because the runner tries again. */
 const LIMITS: JobLimits = { attempts: 1, retryMs: 0, stopMs: 0 };
 
-/** The copies of one app that a ready node must still put in place. */
-interface Adoption {
-  readonly ID: string;
-  readonly Kind: "failover";
-  /** The time recorded for the loss, which all copies of one failover share. */
-  readonly StartedAt: string;
-  readonly nodeId: string;
-  readonly names: readonly string[];
+interface AdoptionRun extends JobLink, Pick<LeaderVolumesOptions, "perform"> {
+  readonly id: string;
 }
 
-interface AdoptionRun extends Adoption, JobLink, Pick<LeaderVolumesOptions, "perform"> {}
+/** The copies that the node must still put in place. */
+interface Adoption {
+  readonly nodeId: string;
+  readonly at: string;
+  readonly names: readonly string[];
+}
 
 const failoverJob: JobKind<AdoptionRun, AdoptionRun> = {
   maxAtOnce: Infinity,
   retryMs: 5_000,
   open: (run) => run,
-  steps: beginWith(leaveOutDroppedFolder)
-    .followedBy((run) => adoptCopies(run, { nodeId: run.nodeId, at: run.StartedAt }, run.names))
-    .followedBy(({ perform, names, nodeId }) => perform("volume.taken-over", { names, nodeId })),
+  steps: beginWith(waitForNode)
+    .followedBy(leaveOutDroppedFolder)
+    .followedBy(putCopiesInPlace)
+    .followedBy(({ perform }, { names, nodeId }) =>
+      perform("volume.taken-over", { names, nodeId })
+    ),
   // Only a copy that is gone ends the failover.
   mayFail: (_run, error) => Promise.resolve(kindOf(error) === "not-found"),
 };
@@ -41,21 +42,24 @@ const failoverJob: JobKind<AdoptionRun, AdoptionRun> = {
 /** Starts the work and returns. It goes on until `leading` aborts, when the leadership ends. */
 export function runAdoptions(work: VolumeWork, leading: AbortSignal): void {
   const { store, clock, logger, perform } = work.options;
-  new JobRunner<Adoption, AdoptionRun>({
+  new JobRunner<"failover", AdoptionRun>({
+    store,
     clock,
     logger,
     kinds: { failover: failoverJob },
-    records: {
-      list: () => pendingAdoptions(store),
-      watch: (onChange) =>
-        store.onApply((changes) => changes.some(matters) && onChange(), ["volume", "node"]),
-      noteProblem: (_job, problem) => Promise.resolve(noteStuckFailover(work, problem)),
-      fail({ names, nodeId }, error) {
-        const problem = withCause("the failover failed", error);
-        return perform("volume.taken-over", { names, nodeId, problem });
-      },
+    courseOf: (view, job) => JSON.stringify([isNodeReady(view, job), pendingNames(view, job)]),
+    contextOf: (job, signal) => ({ ...work.of(job).options, id: job.ID, signal, limits: LIMITS }),
+    async noteProblem({ ID: id, Problem }, problem) {
+      noteStuckFailover(work, problem);
+      if (Problem !== storedSentence(problem)) {
+        await perform("volume.take-over-stuck", { id, problem });
+      }
     },
-    contextOf: (job, signal) => ({ ...work.options, ...job, signal, limits: LIMITS }),
+    fail(job, error) {
+      const problem = withCause("the failover failed", error);
+      const names = pendingNames(store, job);
+      return perform("volume.taken-over", { names, nodeId: job.NodeID, problem });
+    },
   }).start(leading);
 }
 
@@ -64,42 +68,38 @@ export function noteStuckFailover({ options: { logger } }: VolumeWork, problem: 
   logger.faults?.note("take-over-stuck", problem);
 }
 
-function matters({ op, table, object, previous }: Applied): boolean {
-  if (table === "node") return op === "remove" || object.Status.State !== previous?.Status.State;
-  if (table !== "volume") return false;
-  return [...object.Places, ...previous?.Places ?? []].some(({ Adopting }) => Adopting);
+/** The node's return changes the job's course, which ends the wait. */
+async function waitForNode(
+  { store, id }: AdoptionRun,
+  _: void,
+  signal: AbortSignal,
+): Promise<Adoption> {
+  const job = findJob(store, id, ["failover"])!;
+  const names = pendingNames(store, job);
+  if (names.length > 0 && !isNodeReady(store, job)) await abortable(new Promise(() => {}), signal);
+  return { nodeId: job.NodeID, at: job.StartedAt, names };
 }
 
-function pendingAdoptions(view: View): Adoption[] {
-  const isReady = (nodeId: string) => view.get("node", nodeId)?.Status.State === "ready";
-  const copies = [...view.all("volume")].flatMap(({ ID: name, Places }) =>
-    Places.filter(({ Adopting, NodeID }) => Adopting && isReady(NodeID))
-      .map((place) => ({ name, nodeId: place.NodeID, at: timeMs(place.FromCopy?.LostAt) }))
-  );
-  const failovers = Map.groupBy(copies, ({ nodeId, at }) => `${nodeId} ${at}`);
-  return [...failovers].flatMap(([key, group]) => {
-    const { nodeId, at } = group[0]!;
-    return splitByApp(view, nodeId, group.map(({ name }) => name).sort()).map((names) => ({
-      ID: `${key} ${JSON.stringify(names)}`,
-      Kind: "failover",
-      StartedAt: timeText(at),
-      nodeId,
-      names,
-    }));
-  });
-}
-
-/**
- * A deployment can have dropped a folder since the decision. The end of its failover ends this job,
- * and the remaining copies are a new one.
- */
-async function leaveOutDroppedFolder(run: AdoptionRun): Promise<void> {
-  const { store, perform, names, nodeId } = run;
+/** A deployment can have dropped a folder since the decision. The job goes on without it. */
+async function leaveOutDroppedFolder(
+  { store, perform }: AdoptionRun,
+  adoption: Adoption,
+): Promise<Adoption> {
+  const { names, nodeId } = adoption;
   const [dropped] = droppedFolders(store, names, nodeId);
-  if (dropped === undefined) return;
+  if (dropped === undefined) return adoption;
   const problem = `no failover, because ${droppedText(store, dropped)}`;
   await perform("volume.taken-over", { names: [dropped], nodeId, problem });
   throw new FleetError("canceled", problem);
+}
+
+async function putCopiesInPlace(
+  run: AdoptionRun,
+  adoption: Adoption,
+  signal: AbortSignal,
+): Promise<Adoption> {
+  if (adoption.names.length > 0) await adoptCopies({ ...run, signal }, adoption, adoption.names);
+  return adoption;
 }
 
 /** Makes the node's copies the data of their volumes. Other apps' folders in them stay. */
@@ -114,24 +114,4 @@ export async function adoptCopies(
     .map(({ name, inner }) => ({ name, inner }));
   const request = { at, source: "copies", parts, ofOtherApps } as const;
   await replaceOnNodes(link, "replace", [{ nodeId, request }]);
-}
-
-/**
- * Splits the data of failovers that were decided at the same time, so that an app whose copy cannot
- * be put in place holds up no other. Data stays together if one app uses it, if its folders overlap,
- * or if neither has a known app. Each list is sorted.
- */
-export function splitByApp(view: View, nodeId: string, names: readonly string[]): string[][] {
-  const appsOf = (name: string): string[] =>
-    (placeOn(view.get("volume", name), nodeId)?.Users ?? [])
-      .map(({ Stack, Slot }) => Stack ?? serviceOfSlot(Slot));
-  const belongTogether = (a: string, b: string): boolean =>
-    overlaps(a, b) || appsOf(a).length + appsOf(b).length === 0 ||
-    appsOf(a).some((app) => appsOf(b).includes(app));
-  let lists: string[][] = [];
-  for (const name of names) {
-    const related = lists.filter((list) => list.some((other) => belongTogether(name, other)));
-    lists = [...lists.filter((list) => !related.includes(list)), [...related.flat(), name].sort()];
-  }
-  return lists;
 }

@@ -9,6 +9,11 @@ import { Failovers } from "./failovers.ts";
 import { VolumeWork } from "../../jobs/volume_work.leader.ts";
 import { FORMAT, OWN_LEVELS } from "@/src/model/upgrade/format.ts";
 import { levelsFor } from "@/src/model/upgrade/levels.ts";
+import { timeText } from "@/src/model/meta.ts";
+
+const job = [
+  { ID: "f", Kind: "failover", StartedAt: timeText(0), NodeID: "1", Names: ["db"] },
+];
 
 Deno.test("a copy that cannot be put in place is a fault, unless its node is down", async () => {
   const faultsIf = async (state: string) => {
@@ -18,6 +23,7 @@ Deno.test("a copy that cannot be put in place is a fault, unless its node is dow
     const store = storeWith({
       node: [node("1", state, { Description: { Levels: OWN_LEVELS } })],
       volume,
+      job,
     });
     const fail = () => Promise.reject(new Error("read-only disk"));
     const work = new VolumeWork({ store, clock, logger, ask: fail, perform: fail });
@@ -35,7 +41,7 @@ Deno.test("a failover to a node of another version waits for its upgrade", async
   const clock = new ManualClock();
   const volume = [{ ID: "db", Places: [{ NodeID: "1", Adopting: true }] }];
   const old = node("1", "ready", { Description: { Levels: levelsFor(FORMAT - 1) } });
-  const store = storeWith({ node: [old], volume });
+  const store = storeWith({ node: [old], volume, job });
   const steps: string[] = [];
   const ask = (_: string, path: string) => {
     steps.push(path);
@@ -47,5 +53,5 @@ Deno.test("a failover to a node of another version waits for its upgrade", async
     new AbortController().signal,
   );
   await clock.advance(150_000);
-  assert.deepEqual(steps, []);
+  assert.deepEqual([...new Set(steps)], ["volume.take-over-stuck"]);
 });

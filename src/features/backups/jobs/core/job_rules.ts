@@ -1,30 +1,30 @@
-/**
- * Lists the running backups, restores and checks for the cluster's list of jobs. Each entry
- * says what cancelling it does, and has the function that cancels it.
- */
+/** How backups, restores, checks and clones are listed, and what cancelling them does. */
 import { shellWord } from "@/src/base/shell_words.ts";
-import type { RunningJob } from "@/src/core/control/jobs.ts";
+import type { JobDescription, JobRules } from "@/src/core/control/jobs.ts";
 import { CANCELLED, type Job, jobTitle } from "@/src/model/job.ts";
 import type { View } from "@/src/model/view.ts";
 import { jobProgress } from "../job_progress.model.ts";
 import { namesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import { endJob } from "./job_ends.ts";
-import { type DataJob, makesClone } from "../../records/model/data_job.ts";
+import { type DataJob, DataJobRow, makesClone } from "../../records/model/data_job.ts";
+import type { Sight } from "@/src/model/access/sight.ts";
 
-export const backupJobs = (view: View): RunningJob[] =>
-  [...view.all("job")].map((job) => listedJob(view, job));
+export const dataJobRules: JobRules<DataJobRow> = {
+  schema: DataJobRow,
+  describe,
+  cancel: (context, { ID: id }) => void endJob(context, { id, result: { Problem: CANCELLED } }),
+  show,
+};
 
-function listedJob(view: View, job: DataJob): RunningJob {
+function describe(view: View, job: DataJob): JobDescription {
   // People know a proof by its app, and not by its clone.
-  const { ID, Kind, Parts, Proves: Stack = job.Stack } = job;
+  const { Kind, Parts, Proves: Stack = job.Stack } = job;
   return {
-    ID,
     Kind,
     ...(Stack !== undefined && { Stack }),
     Names: namesOf(Parts),
     ...jobProgress(job),
     Cancel: cancellationOf(view, job),
-    end: (context) => void endJob(context, { id: ID, result: { Problem: CANCELLED } }),
   };
 }
 
@@ -52,4 +52,12 @@ function cancellationOf(view: View, job: DataJob): Job["Cancel"] {
     Refusal:
       `the ${title} has begun to replace the data, and services must not start with a part of it: let it finish${alternative}`,
   };
+}
+
+/** The job of single volumes shows only the parts that the person sees. */
+function show(job: DataJobRow, { owns, visible }: Sight): DataJobRow | undefined {
+  if (job.Stack !== undefined) return owns(job.Proves ?? job.Stack) ? job : undefined;
+  const { Missing: _missing, ...shown } = job;
+  const Parts = job.Parts.filter(({ Name }) => visible.get("volume", Name));
+  return Parts.length > 0 ? { ...shown, Parts } : undefined;
 }
