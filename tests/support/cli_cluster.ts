@@ -126,8 +126,7 @@ export class CliCluster implements AsyncDisposable {
     const [, stack, version] = /^\/fleet\/stacks\/(.+)\/deployments\/(.+)/.exec(path) ?? [];
     if (stack) this.#work(stack, version!, Number(query["after"] ?? -1));
     const [, id] = /^\/fleet\/operations\/(.+)/.exec(path) ?? [];
-    const isOld = () =>
-      this.api.store.get("operation", id!)!.Version.Index <= Number(query["after"]);
+    const isOld = () => this.api.store.get("job", id!)!.Version.Index <= Number(query["after"]);
     while (id && isOld()) this.#pass();
     return await this.app(
       new Request(`http://fleet${path}?${new URLSearchParams(query)}`, {

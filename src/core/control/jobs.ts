@@ -25,7 +25,8 @@ export type JobDescription = Omit<RunningJob, "ID" | "end">;
 /** What a feature declares for the rows of one or several kinds. */
 export interface JobRules<Row extends StoredJob = StoredJob> {
   readonly schema: KindSchema;
-  describe(view: View, job: Row): JobDescription;
+  /** A job without a description is in no list, holds up no other, and cannot be cancelled. */
+  describe?(view: View, job: Row): JobDescription | undefined;
   /** Has the effect that the description's `Cancel` names. A kind that always refuses has none. */
   cancel?(context: ControlContext, job: Row): void;
   /** What a limited account sees of a row. By default it sees the jobs of its stacks. */
@@ -35,7 +36,6 @@ export interface JobRules<Row extends StoredJob = StoredJob> {
 declare module "./feature.ts" {
   interface ControlFeature {
     readonly jobKinds?: readonly JobRules[];
-    jobs?(view: View): Iterable<RunningJob>;
   }
 }
 
@@ -52,19 +52,16 @@ export function putJob(tx: Transaction, { Stall: _, ...job }: NewRow<StoredJob>)
   tx.update("job", { ...job, Version, CreatedAt, UpdatedAt, ...(Stall && { Stall }) });
 }
 
-function listed(view: View, job: StoredJob): RunningJob {
+function listed(view: View, job: StoredJob): RunningJob | undefined {
   const rules = rulesOf(view, job);
-  return {
-    ID: job.ID,
-    ...rules.describe(view, job),
-    end: (context) => rules.cancel?.(context, job),
-  };
+  const description = rules.describe?.(view, job);
+  return description &&
+    { ID: job.ID, ...description, end: (context) => rules.cancel?.(context, job) };
 }
 
 /** Sorted by their titles. */
 export function runningJobs(view: View): RunningJob[] {
-  const all = controlFeatures(view).flatMap((feature) => [...feature.jobs?.(view) ?? []])
-    .concat([...view.all("job")].map((job) => listed(view, job)));
+  const all = [...view.all("job")].flatMap((job) => listed(view, job) ?? []);
   const steps = new Set(all.map(({ includes }) => includes));
   return all.filter(({ ID }) => !steps.has(ID))
     .map((job) =>

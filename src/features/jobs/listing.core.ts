@@ -30,7 +30,7 @@ export const stacksOf = (view: View, { Stack, Names = [] }: JobName): string[] =
   Stack ? [Stack] : [...new Set(Names.flatMap((name) => ownersOf(view, name)))].sort();
 
 function stallOf(view: View, job: RunningJob, nowMs: number): Problem | undefined {
-  const stored = view.get("stall", job.ID);
+  const stored = view.get("job", job.ID)?.Stall;
   const silence = stored ?? job.silence?.();
   const forMs = nowMs - timeMs(silence?.Since);
   // A job that keeps failing has a problem with its reason.

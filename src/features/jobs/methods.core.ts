@@ -1,10 +1,10 @@
 import type { Handlers } from "@/src/core/control/feature.ts";
-import type { Stall } from "./stall.model.ts";
+import type { Silence } from "@/src/model/stored_job.ts";
 
 interface Methods {
-  /** Replaces the list of jobs without progress. */
+  /** Marks these jobs as without progress, and no others. */
   "job.stalls": {
-    args: { stalls: readonly Pick<Stall, "ID" | "NodeIDs" | "Since">[] };
+    args: { stalls: readonly { ID: string; Stall: Silence }[] };
     result: null;
   };
 }
@@ -15,13 +15,9 @@ declare module "@/src/core/control/methods.ts" {
 
 export const methods: Handlers<keyof Methods> = {
   "job.stalls"({ tx }, { stalls }) {
-    for (const { ID } of [...tx.all("stall")]) {
-      if (!stalls.some((stall) => stall.ID === ID)) tx.remove("stall", ID);
-    }
-    for (const stall of stalls) {
-      const old = tx.get("stall", stall.ID);
-      if (old) tx.update("stall", { ...old, ...stall });
-      else tx.create("stall", stall);
+    for (const { Stall: old, ...job } of [...tx.all("job")]) {
+      const Stall = stalls.find(({ ID }) => ID === job.ID)?.Stall;
+      if (old || Stall) tx.update("job", { ...job, ...(Stall && { Stall }) });
     }
     return null;
   },

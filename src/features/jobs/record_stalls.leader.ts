@@ -16,7 +16,8 @@ export async function recordStalls(
   for (;;) {
     await sleep(clock, untilBeat(clock, POLL_MS), signal);
     const found = jobWatch.stalls();
-    if (found.length + store.count("stall") === 0) continue;
+    const marked = [...store.all("job")].filter(({ Stall }) => Stall);
+    if (found.length + marked.length === 0) continue;
     const jobs = runningJobs(store);
     // The last calls of a cancelled job keep its turn, so the jobs that wait for it get the problem.
     const left = found.filter(({ job }) => !jobs.some(({ ID }) => ID === job.ID));
@@ -24,10 +25,12 @@ export async function recordStalls(
       const stall = Waits
         ? left.find(({ job }) => job.Kind === Kind)
         : found.find(({ job }) => job.ID === ID);
-      return stall ? [{ ID, ...stall.silence }] : [];
+      return stall ? [{ ID, Stall: stall.silence }] : [];
     });
-    const isStored = stalls.length === store.count("stall") &&
-      stalls.every(({ ID, NodeIDs }) => store.get("stall", ID)?.NodeIDs.join() === NodeIDs.join());
+    const isStored = stalls.length === marked.length &&
+      stalls.every(({ ID, Stall }) =>
+        store.get("job", ID)?.Stall?.NodeIDs.join() === Stall.NodeIDs.join()
+      );
     if (isStored) continue;
     await perform("job.stalls", { stalls }).catch((error: unknown) =>
       logger.log("debug", "the stalled jobs were not stored", { error: messageOf(error) })

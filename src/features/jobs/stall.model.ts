@@ -1,12 +1,12 @@
-import { type Infer, list, obj, str } from "@/src/model/json.ts";
+/** The former table of stalls. The migration empties it, because a new leader measures anew. */
+import { type Infer, obj } from "@/src/model/json.ts";
 import { metaFields } from "@/src/model/meta.ts";
+import { Silence } from "@/src/model/stored_job.ts";
 
-/** Exists while the nodes' work for the job with this id does not advance. */
-export const Stall = obj({ ...metaFields, NodeIDs: list(str), Since: str });
-export type Stall = Infer<typeof Stall>;
+export const UnconvertedStall = obj({ ...metaFields, ...Silence.entries });
 
 declare module "@/src/model/objects.ts" {
   interface Objects {
-    stall: Stall;
+    stall: Infer<typeof UnconvertedStall>;
   }
 }

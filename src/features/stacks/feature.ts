@@ -33,7 +33,7 @@ import { forgetHistory } from "./versions/core/history_config.ts";
 import type { Host } from "@/src/features/node_part.ts";
 import { findProjects } from "./takeover/compose_projects.adapters.ts";
 import { findImage, volumePaths } from "./images/find_image.adapters.ts";
-import { deploymentJobs } from "./deploy/core/running_jobs.ts";
+import { deploymentMigration, deploymentRules } from "./deploy/core/job_rules.ts";
 import { stacksThatMayMove, storeStuckMove } from "./placement/core/stuck_move.ts";
 import { ownMoveReconciler } from "./placement/own_moves.leader.ts";
 import { homeNews } from "./placement/core/home_news.ts";
@@ -68,6 +68,7 @@ import { awaitsMigration, editorMigration, versionsMigration } from "./versions/
 import { chosenMigrations, chosenReach } from "./placement/core/chosen_nodes.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { fileCheck } from "./project_files/calls/check_files_travel.ts";
+import { operationMigration, operationRules } from "./operations/core/job_rules.ts";
 
 /**
  * Whether a stored version still needs a secret or config. A rollback restores configs, and the
@@ -94,10 +95,17 @@ export const stacks: Feature<Pick<Host, "engine" | "tasks">> = {
     operation: Operation,
     carryover: Carryover,
   },
-  migrations: [versionsMigration, editorMigration, ownersMigration, ...chosenMigrations],
+  migrations: [
+    versionsMigration,
+    editorMigration,
+    ownersMigration,
+    ...chosenMigrations,
+    deploymentMigration,
+    operationMigration,
+  ],
   methods,
   sight,
-  jobs: deploymentJobs,
+  jobKinds: [deploymentRules, operationRules],
   // The audit log names the object of a `stack.*` method by the argument `name`.
   audited: { stack: "name" },
   changesOf: { service: serviceChanges },
@@ -172,7 +180,7 @@ export const stacks: Feature<Pick<Host, "engine" | "tasks">> = {
   judgeApps,
   wayBack,
   // What the cluster's history records when a row of these tables changes.
-  news: { deployment: historyEntriesOfDeployment, operation: removalNews, stack: homeNews },
+  news: { deployment: historyEntriesOfDeployment, job: removalNews, stack: homeNews },
   reconcilers: (
     random,
   ) => [...stackReconcilers(), operationReconciler(random), ownMoveReconciler(random)],

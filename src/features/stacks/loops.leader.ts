@@ -10,6 +10,7 @@ import { homeReconciler } from "./placement/homes.leader.ts";
 import { advanceOperations } from "./operations/core/records.ts";
 import { newId } from "@/src/base/ids.ts";
 import type { Random } from "@/src/base/random.ts";
+import { operationsOf } from "./operations/operation.model.ts";
 
 /**
  * Makes a `reconcile` function that runs `step` in a transaction. `step` returns the time at which
@@ -78,9 +79,9 @@ export function stackReconcilers(): Reconciler[] {
  */
 export const operationReconciler = (random: Random): Reconciler => ({
   name: "operations",
-  tables: ["operation", "service", "task", "node"],
-  allKeys: (view) => view.count("operation") > 0 ? ["all"] : [],
-  keysOf: (_, view) => view.count("operation") > 0 ? ["all"] : [],
+  tables: ["job", "service", "task", "node"],
+  allKeys: (view) => operationsOf(view).length > 0 ? ["all"] : [],
+  keysOf: (_, view) => operationsOf(view).length > 0 ? ["all"] : [],
   reconcile(view, _, nowMs) {
     const tx = new Transaction(view, nowMs);
     const wakeAtMs = advanceOperations({ tx, newId: () => newId(random) });

@@ -9,6 +9,7 @@ import type { Page } from "playwright-core";
 import { filterValues } from "@/src/base/records.ts";
 import { putJob } from "@/src/core/control/jobs.ts";
 import { storeMove } from "@/src/features/volumes/moves/core/move_ends.ts";
+import { putDeployment } from "@/src/features/stacks/records/core/deployment_job.ts";
 
 const site = (image: string, domain: string, replicas = 1) => ({
   image,
@@ -66,7 +67,7 @@ export async function deploySamples(world: PageWorld): Promise<void> {
       tx.update("version", { ...version, Time: hoursAgo(3 + i * 19) });
       const job = tx.get("deployment", version.ID)!;
       const Services = job.Services.map((one) => ({ ...one, State: "ready" as const }));
-      tx.update("deployment", { ...job, Services, Step: "done", Result: "converged" });
+      putDeployment(tx, { ...job, Services, Step: "done", Result: "converged" });
     }
     for (const { ID, Spec: { Name = "" }, Domains = [] } of [...tx.all("service")]) {
       for (const { Host } of Domains) {
@@ -112,7 +113,7 @@ export async function occupySamples(world: PageWorld): Promise<void> {
   const [name, At] = [`${LONG_APP}_webserver-and-consumer`, hoursAgo(1)];
   world.write((tx) => {
     const job = tx.get("deployment", `${LONG_APP}.1`)!;
-    tx.update("deployment", { ...job, Step: "done", Result: "converged" });
+    putDeployment(tx, { ...job, Step: "done", Result: "converged" });
     const [task] = tx.tasksOfService(tx.byName("service", name)!.ID);
     const Status = { ...task!.Status, State: "rejected", Err: DATA_MOVES } as const;
     tx.update("task", { ...task!, NodeID: "node1", Status });

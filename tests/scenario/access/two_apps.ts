@@ -17,6 +17,8 @@ import { makeTask } from "../../support/make_task.ts";
 import { ManualClock } from "../../support/manual_clock.ts";
 import { specOf, world } from "./accounts_world.ts";
 import { OWN_LEVELS } from "@/src/model/upgrade/format.ts";
+import { putDeployment } from "@/src/features/stacks/records/core/deployment_job.ts";
+import { putJob } from "@/src/core/control/jobs.ts";
 
 export const MARK = "zq";
 const PASSWORD = "four random words";
@@ -259,7 +261,7 @@ function addRecords(tx: Transaction): void {
   const Rebalances = [{ ID: "rebalance1", ServiceID: ID, CreatedAt: AT }];
   tx.update("cluster", { ...tx.get("cluster", "cluster1")!, Rebalances });
   tx.update("version", { ...tx.get("version", "zqbank.1")!, Author: "zquser" });
-  tx.create("operation", {
+  putJob(tx, {
     ...{ ID: "operation1", Kind: "stop", Actor: "zquser", Via: "node1", Result: "done" },
     Services: [{ ID, Name: "zqbank_zqdb", Needs: [], State: "done" }],
     Warnings: ["zq-warning"],
@@ -273,5 +275,5 @@ function mentionOthers(tx: Transaction): void {
   tx.update("version", { ...tx.get("version", "blog.1")!, Warnings });
   const Reason = "zq-plain has the name on zqbank_zqnet, and /srv/zqproject/db too";
   const deployment = tx.get("deployment", "blog.1")!;
-  tx.update("deployment", { ...deployment, Step: "done", Result: "failed", Reason, Warnings });
+  putDeployment(tx, { ...deployment, Step: "done", Result: "failed", Reason, Warnings });
 }

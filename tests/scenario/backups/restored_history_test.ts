@@ -6,6 +6,7 @@ import { stackRestorer } from "@/src/features/stacks/deploy/core/restore_stack.t
 import type { Deployment } from "@/src/features/stacks/records/model/stack.ts";
 import { timeText } from "@/src/model/meta.ts";
 import { StackWorld } from "../../sim/control/stacks/world.ts";
+import { putDeployment } from "@/src/features/stacks/records/core/deployment_job.ts";
 
 const FILE = JSON.stringify({
   "x-fleet-rules": "compose",
@@ -16,7 +17,7 @@ const FILE = JSON.stringify({
 /** The cluster's first write after `fleet restore`. The data has yet to come back. */
 const restoreCluster = (world: StackWorld, change: Partial<Deployment> = {}): Promise<void> =>
   world.passWhile(world.managers.write((tx) => {
-    tx.update("deployment", { ...tx.get("deployment", "shop.1")!, ...change });
+    putDeployment(tx, { ...tx.get("deployment", "shop.1")!, ...change });
     for (const feature of controlFeatures(tx)) feature.afterRestore?.(tx);
     for (const { Unheard: _, ...node } of [...tx.all("node")]) tx.update("node", node);
     for (const { ID } of [...tx.all("task")]) tx.remove("task", ID);

@@ -24,6 +24,7 @@ import { advanceOperations } from "@/src/features/stacks/operations/core/records
 import { sentenceOf } from "@/src/features/history/core/sentence.ts";
 import { newsOf } from "@/src/features/history/core/news.ts";
 import { findDataJob } from "@/src/features/backups/records/model/data_job.ts";
+import { putDeployment } from "@/src/features/stacks/records/core/deployment_job.ts";
 
 const once = (image: string) => ({ image, deploy: { restart_policy: { condition: "none" } } });
 const SERVERS = ["shop_app", "shop_db", "shop_web"];
@@ -80,7 +81,7 @@ async function shopWithJobs() {
       await clock.advance(200);
     }
     write((tx) =>
-      [...tx.all("deployment")].forEach((one) => tx.update("deployment", { ...one, Step: "done" }))
+      [...tx.all("deployment")].forEach((one) => putDeployment(tx, { ...one, Step: "done" }))
     );
     return started.sort();
   };

@@ -1,6 +1,6 @@
 /**
- * The contract of all jobs. At each step, a job survives a new leader and a power cut, a
- * cancellation has its effect or is refused, and a second job does no harm. Nothing stays reserved.
+ * The contract of all jobs. At each step, a job survives a new leader, a power cut and an upgrade,
+ * a cancellation has its effect or is refused, and a second job does no harm. Nothing stays reserved.
  */
 import assert from "node:assert/strict";
 import { FleetError, messageOf } from "@/src/base/errors.ts";
@@ -9,6 +9,10 @@ import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
 import type { CancelOutcome } from "@/src/features/jobs/listed_job.model.ts";
 import type { View } from "@/src/model/view.ts";
 import { JOB_CASES, type JobCase, type JobContract } from "./job_kinds.ts";
+import { operationsOf } from "@/src/features/stacks/operations/operation.model.ts";
+import { FEATURES } from "@/src/wiring/features.ts";
+import { migrate } from "../../support/migration.ts";
+import { storeAsReleased } from "./released_jobs.ts";
 
 const MAX_SECONDS = 900;
 /** The time for the way back of a cancelled job. */
@@ -20,7 +24,7 @@ const BOOT_SECONDS = 4;
 
 /** The steps of the open jobs. Operations are in no list of jobs. */
 function openSteps(view: View): string[] {
-  const operations = [...view.all("operation")].filter(({ Result }) => Result === "running");
+  const operations = operationsOf(view).filter(({ Result }) => Result === "running");
   return [
     ...runningJobs(view).map(({ Kind, Step }) => `${Kind}: ${Step}`),
     ...operations.map(({ Kind, Services }) => `${Kind}: ${Services.map(({ State }) => State)}`),
@@ -42,6 +46,7 @@ async function finalState(job: JobCase, point: string, seconds = MAX_SECONDS): P
   await pass(job, MAX_SECONDS, () => [...store.all("leftover")].every(({ GoneAt }) => GoneAt));
   await pass(job, SETTLE_SECONDS);
   assert.deepEqual(openSteps(store), [], point);
+  assert.equal(store.count("job"), operationsOf(store).length, point);
   assert.deepEqual([...store.all("volume")].filter(reservationOf), [], point);
   const places = [...store.all("volume")].flatMap(({ Places }) => Places);
   assert.deepEqual(places.filter(({ Adopting }) => Adopting), [], point);
@@ -55,6 +60,10 @@ async function pointsOf(contract: JobContract): Promise<string[]> {
   const { store, leaderCalls } = job.world;
   const points = new Set<string>();
   const hasEnded = () => openSteps(store).length === 0;
+  const kinds = new Set<string>();
+  store.onApply((changes) => {
+    for (const { table, object } of changes) if (table === "job") kinds.add(object.Kind);
+  });
   leaderCalls.before = (call) => void (hasEnded() || points.add(pointOf(store, call)));
   await job.start();
   await pass(job, MAX_SECONDS, () => {
@@ -66,6 +75,7 @@ async function pointsOf(contract: JobContract): Promise<string[]> {
   });
   leaderCalls.before = () => undefined;
   assert.equal(await finalState(job, "without a fault"), contract.done);
+  assert.deepEqual(contract.kinds.filter((kind) => !kinds.has(kind)), []);
   // The deployment that can follow a job is a job of its own.
   const [ownKind] = [...points][0]!.split(":");
   return [...points].filter((point) => point.startsWith(`${ownKind}:`));
@@ -95,6 +105,13 @@ function checkAfterNewLeader(contract: JobContract, state: string, point: string
 }
 
 const noAnswer = () => new FleetError("unavailable", "no answer");
+
+Deno.test("every kind of job is under the contract", () => {
+  const declared = FEATURES.flatMap(({ jobKinds = [] }) => jobKinds)
+    .flatMap(({ schema }) => schema.entries.Kind.options);
+  const covered = Object.values(JOB_CASES).flatMap(({ kinds }) => kinds);
+  assert.deepEqual([...new Set(covered)].sort(), declared.sort());
+});
 
 for (const [name, contract] of Object.entries(JOB_CASES)) {
   Deno.test(`the contract of ${name}`, async (test) => {
@@ -142,6 +159,20 @@ for (const [name, contract] of Object.entries(JOB_CASES)) {
         const state = await finalState(job, point, isCancelled ? CANCEL_SECONDS : MAX_SECONDS);
         if (isCancelled) assert.match(state, contract.cancelled!, point);
         else assert.equal(state, contract.done, point);
+      }
+    });
+
+    if (contract.skipsUpgrade) return;
+    await test.step("it ends after an upgrade from the last release", async () => {
+      for (const point of points) {
+        using job = await contract.setUp();
+        const held = await holdAt(job, point);
+        job.world.stopLeading();
+        held.reject(noAnswer());
+        job.world.write(storeAsReleased);
+        migrate(job.world);
+        await job.world.lead();
+        assert.equal(await finalState(job, point), contract.done, point);
       }
     });
   });

@@ -1,16 +1,19 @@
 /** Every kind of job, for `job_contract_test.ts`. A new kind needs one entry in `JOB_CASES`. */
 import { placeOfSlot } from "@/src/core/data/location/places.ts";
-import type { View } from "@/src/model/view.ts";
 import { timeText } from "@/src/model/meta.ts";
 import type { LeaderCalls } from "../../support/leader_calls.ts";
 import { proofWorld } from "../clones/proof_world.ts";
 import { withShop } from "../updates/update_world.ts";
 import { SHOP, stackDataWorld } from "../volumes/stack_data_world.ts";
+import type { MemoryStore } from "@/src/core/store/memory_store.ts";
+import type { Transaction } from "@/src/core/store/transaction.ts";
+import type { StoredKind } from "@/src/model/stored_job.ts";
 
 /** A cluster in which one job of the stack `shop` can start. */
 export interface JobCase extends Disposable {
   readonly world: {
-    readonly store: View;
+    readonly store: MemoryStore;
+    write(change: (tx: Transaction) => unknown): unknown;
     readonly leaderCalls: LeaderCalls;
     ask<T>(path: string, body?: unknown): Promise<T>;
     lead(): unknown;
@@ -27,6 +30,8 @@ export interface JobCase extends Disposable {
 }
 
 export interface JobContract {
+  /** The kinds of its rows. */
+  readonly kinds: readonly StoredKind[];
   setUp(): Promise<JobCase>;
   /** The state after the job. */
   readonly done: string;
@@ -35,6 +40,8 @@ export interface JobContract {
   /** The state after a cancellation. A job without it cannot be cancelled. */
   readonly cancelled?: RegExp;
   readonly isUnlisted?: boolean;
+  /** Set for a new kind, and for the jobs of single volumes, which `one_job_test.ts` upgrades. */
+  readonly skipsUpgrade?: boolean;
   /** The refusal of the second job. Without it, both jobs must end. */
   readonly busy?: RegExp;
   /** The stack that has the job, if that is not `shop`. */
@@ -73,6 +80,11 @@ function onData(actions: Actions<DataWorld>): JobContract["setUp"] {
   };
 }
 
+function runningTasks({ store }: AppWorld): Set<string> {
+  const running = [...store.all("task")].filter(({ Status }) => Status.State === "running");
+  return new Set(running.map(({ ID }) => ID));
+}
+
 /** For a job on a running app, to which a visitor writes whenever it lets one in. */
 function onApp(actions: Actions<AppWorld>): JobContract["setUp"] {
   return async () => {
@@ -81,11 +93,7 @@ function onApp(actions: Actions<AppWorld>): JobContract["setUp"] {
     return {
       world,
       passSecond: () => world.pass(1),
-      cutPower() {
-        const running = [...world.store.all("task")]
-          .filter(({ Status }) => Status.State === "running").map(({ ID }) => ID);
-        world.powerless = new Set(running);
-      },
+      cutPower: () => void (world.powerless = runningTasks(world)),
       start: () => actions.start(world),
       startSecond: () => actions.startSecond?.(world) ?? world.deploy(),
       state: () => actions.state(world),
@@ -120,10 +128,31 @@ function update(world: AppWorld, version: number): Promise<unknown> {
   return world.ask(`${SHOP}/update`);
 }
 
-function restart(world: AppWorld): Promise<unknown> {
-  const Services = [...world.store.all("service")].map(({ ID }) => ({ ID }));
-  return world.ask("/fleet/operations", { Kind: "restart", Services });
+function operate(world: AppWorld, Kind: string): Promise<unknown> {
+  const Goal = Kind === "stop" ? {} : { Goal: "stable" };
+  const Services = [...world.store.all("service")].map(({ ID }) => ({ ID, ...Goal }));
+  return world.ask("/fleet/operations", { Kind, Services });
 }
+
+const RUNNING = "version 1 on data of 1 with all rows";
+const STOPPED = "version undefined on data of 1 with all rows";
+
+function operationCase(kind: "stop" | "start" | "restart" | "wait"): JobContract {
+  const start = (world: AppWorld) => operate(world, kind);
+  const before = async (world: AppWorld) => {
+    if (kind === "start") await operate(world, "stop").then(() => world.pass(30));
+    if (kind === "wait") world.powerless = runningTasks(world);
+    await world.pass(1);
+  };
+  return {
+    kinds: [kind],
+    setUp: onApp({ before, start, startSecond: start, state: appText }),
+    done: kind === "stop" ? STOPPED : RUNNING,
+    isUnlisted: true,
+  };
+}
+
+const takeDown = (world: AppWorld) => world.ask(`${SHOP}/down`, {});
 
 function cloneCase(source: (world: DataWorld) => object): JobContract {
   const start = (world: DataWorld) =>
@@ -133,6 +162,8 @@ function cloneCase(source: (world: DataWorld) => object): JobContract {
     return tables.filter((table) => JSON.stringify([...store.all(table)]).includes("trial")).join();
   };
   return {
+    kinds: ["clone"],
+    skipsUpgrade: true,
     setUp: onData({ start, startSecond: start, state }),
     stack: "trial",
     done: "service,secret,network,volume,stack",
@@ -161,6 +192,7 @@ const NOT_UPDATED = /^(unchanged|undone): version 1 on data of 1 with all rows$/
 
 export const JOB_CASES: Readonly<Record<string, JobContract>> = {
   "the backup of a stack": {
+    kinds: ["backup"],
     ...OF_DATA,
     setUp: onData({
       start: (world) => world.ask(`${SHOP}/backup`, {}),
@@ -168,6 +200,8 @@ export const JOB_CASES: Readonly<Record<string, JobContract>> = {
     }),
   },
   "the backup of a volume": {
+    kinds: ["backup"],
+    skipsUpgrade: true,
     ...OF_DATA,
     setUp: onData({
       start: (world) => world.ask(`${DB}/backup`, {}),
@@ -175,6 +209,8 @@ export const JOB_CASES: Readonly<Record<string, JobContract>> = {
     }),
   },
   "the check of a snapshot": {
+    kinds: ["check"],
+    skipsUpgrade: true,
     ...OF_DATA,
     setUp: onData({
       before: (world) => Promise.resolve(world.answers.set("backup-check", () => 10)),
@@ -184,6 +220,7 @@ export const JOB_CASES: Readonly<Record<string, JobContract>> = {
     }),
   },
   "the restore of a stack": {
+    kinds: ["restore"],
     ...OF_DATA,
     setUp: onData({
       start: (world) => world.ask(`${SHOP}/restore`, {}),
@@ -191,6 +228,8 @@ export const JOB_CASES: Readonly<Record<string, JobContract>> = {
     }),
   },
   "the restore of a volume": {
+    kinds: ["restore"],
+    skipsUpgrade: true,
     ...OF_DATA,
     setUp: onData({
       start(world) {
@@ -203,24 +242,29 @@ export const JOB_CASES: Readonly<Record<string, JobContract>> = {
   "the clone of an app": cloneCase(() => ({})),
   "the clone of a backup": cloneCase(({ backups }) => ({ Backup: backups[0]!.ID })),
   "the proof of a backup": {
+    kinds: ["proof"],
+    skipsUpgrade: true,
     setUp: proofCase,
     done: "proven",
     interrupted: /^(proven|interrupted)$/,
     cancelled: /^interrupted$/,
   },
   "the move of a stack": {
+    kinds: ["move"],
     setUp: onData({ start: (world) => world.ask(`${SHOP}/move`, { Node: "h1" }), state: homes }),
     done: "node1 node1 node1",
     cancelled: /^node3 node2 node2$/,
     busy: /shop is being moved: wait/,
   },
   "the move of a volume": {
+    kinds: ["move"],
     setUp: onData({ start: (world) => world.ask(`${DB}/move`, { To: "h1" }), state: homes }),
     done: "node1 node2 node2",
     cancelled: /^node3 node2 node2$/,
     busy: /shop_db is being moved: wait/,
   },
   "a failover": {
+    kinds: ["failover"],
     setUp: onData({
       async before(world) {
         const plan = { Count: 2, EveryMs: 60_000 };
@@ -238,18 +282,21 @@ export const JOB_CASES: Readonly<Record<string, JobContract>> = {
     busy: /shop_db is not on h1 now/,
   },
   "a safe update": {
+    kinds: ["update"],
     setUp: onApp({ start: (world) => update(world, 2), state: updateText }),
     done: "updated: version 2 on data of 2 with all rows",
     cancelled: NOT_UPDATED,
     busy: BEING_UPDATED,
   },
   "the undo of an update": {
+    kinds: ["update"],
     setUp: onApp({ start: (world) => update(world, 9), state: updateText }),
     done: "undone: version 1 on data of 1 with all rows",
     cancelled: NOT_UPDATED,
     busy: BEING_UPDATED,
   },
   "a rollback with data": {
+    kinds: ["rollback"],
     setUp: onApp({
       before: (world) => update(world, 2).then(world.ended),
       start: (world) => world.ask(`${SHOP}/update/undo`),
@@ -260,6 +307,7 @@ export const JOB_CASES: Readonly<Record<string, JobContract>> = {
     busy: BEING_UPDATED,
   },
   "a deployment": {
+    kinds: ["deployment"],
     setUp: onApp({
       start(world) {
         world.push(2);
@@ -271,9 +319,13 @@ export const JOB_CASES: Readonly<Record<string, JobContract>> = {
     // A cancellation undoes nothing.
     cancelled: /^version (.) on data of \1 with all rows$/,
   },
-  "a restart": {
-    setUp: onApp({ start: restart, startSecond: restart, state: appText }),
-    done: "version 1 on data of 1 with all rows",
-    isUnlisted: true,
+  "a removal": {
+    kinds: ["removal", "down"],
+    setUp: onApp({ start: takeDown, startSecond: takeDown, state: appText }),
+    done: STOPPED,
   },
+  "a stop": operationCase("stop"),
+  "a start": operationCase("start"),
+  "a restart": operationCase("restart"),
+  "a wait for a start": operationCase("wait"),
 };

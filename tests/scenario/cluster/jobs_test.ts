@@ -10,6 +10,7 @@ import { makeTask } from "../../support/make_task.ts";
 import { SHOP, stackDataWorld } from "../volumes/stack_data_world.ts";
 import { shopFile, withShop } from "../updates/update_world.ts";
 import { putJob } from "@/src/core/control/jobs.ts";
+import { putDeployment } from "@/src/features/stacks/records/core/deployment_job.ts";
 
 const MINUTE = 60_000;
 const DORA: Person = { id: "dora", name: "dora", role: "deployer", stacks: ["shop"] };
@@ -116,7 +117,7 @@ Deno.test("an update that hangs is a problem and a notification, until it is can
   await cancel(world);
   assert.deepEqual(world.problems(), []);
   await world.pass(10);
-  assert.equal(world.store.count("stall"), 0);
+  assert.equal(world.store.count("job"), 0);
 });
 
 Deno.test("a slow job and the job behind it raise no alarm, until the node only repeats itself", async () => {
@@ -181,7 +182,7 @@ Deno.test("a deployment stalls while a node prepares its task without news", asy
 Deno.test("a move right after fleet up waits for the end of the deployment's watch", async () => {
   using world = await stackDataWorld();
   const change = (fields: object) =>
-    world.write((tx) => tx.update("deployment", { ...[...tx.all("deployment")][0]!, ...fields }));
+    world.write((tx) => putDeployment(tx, { ...[...tx.all("deployment")][0]!, ...fields }));
   const plan = () => world.ask(`${SHOP}/move`, { Node: "h1", DryRun: true });
   change({ Step: "judge" });
   assert.match((await plan()).Problems.join(), /shop is being deployed/);

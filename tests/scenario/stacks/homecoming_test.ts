@@ -18,6 +18,10 @@ import { isProblem } from "@/src/model/problem.ts";
 import { timeText } from "@/src/model/meta.ts";
 import { FREE, on, Project, type Services, SHOP } from "./project_cluster.ts";
 import { moveJobs } from "@/src/features/volumes/moves/move_job.model.ts";
+import {
+  putDeployment,
+  removeDeployment,
+} from "@/src/features/stacks/records/core/deployment_job.ts";
 
 const MINUTE_MS = 60_000;
 const WEB: Services = { web: "" };
@@ -209,13 +213,13 @@ Deno.test("a return waits for a deployment", async () => {
   app.write((tx) => {
     const Until = timeText(app.nowMs + 60 * MINUTE_MS);
     const job = { Stack: "s", Until, TimeoutMs: 0, Goal: "healthy", Services: [] } as const;
-    tx.create("deployment", { ...job, ID: "s.1", Step: "judge", Result: "deploying" });
+    putDeployment(tx, { ...job, ID: "s.1", Step: "judge", Result: "deploying" });
     tx.update("stack", { ...tx.get("stack", "s")!, Current: "s.1" });
   });
   app.setNodeState("n2", "ready");
   await app.advance(5 * MINUTE_MS);
   assert.equal(await app.nodes(WEB), "n1");
-  app.write((tx) => tx.remove("deployment", "s.1"));
+  app.write((tx) => removeDeployment(tx, "s.1"));
   assert.equal(await app.nodes(WEB), "n2");
 });
 

@@ -1,7 +1,11 @@
 /** Stop, start, restart and down, with real control loops and agents in virtual time. */
 import assert from "node:assert/strict";
 import { StartError } from "@/src/core/task/controller.ts";
-import type { Operation } from "@/src/features/stacks/operations/operation.model.ts";
+import {
+  findOperation,
+  type Operation,
+  operationsOf,
+} from "@/src/features/stacks/operations/operation.model.ts";
 import { Operator } from "@/ui/operate.ts";
 import { LiveWorld } from "./live_world.ts";
 import { newsOf } from "@/src/features/history/core/news.ts";
@@ -201,7 +205,7 @@ Deno.test("starts that wait hold up no stop and no down, and end with it", async
     await assert.rejects(start(), /100 stops and starts/);
     await compose(world, line);
     assert.deepEqual(world.events.slice(-4), STOPS);
-    assert.ok([...world.sim.store.all("operation")].every(({ Result }) => Result !== "running"));
+    assert.ok(operationsOf(world.sim.store).every(({ Result }) => Result !== "running"));
   }
 });
 
@@ -253,7 +257,7 @@ Deno.test("a new leader continues a stop, and a start ends it", async () => {
   assert.deepEqual(world.events, STOPS);
   for (const line of ["start", "stop -d", "start"]) await fleet(world, `${line} shop_db shop_web`);
   await world.sim.pass(400);
-  assert.deepEqual([world.containers().length, world.sim.store.count("operation")], [2, 0]);
+  assert.deepEqual([world.containers().length, operationsOf(world.sim.store).length], [2, 0]);
 });
 
 Deno.test("the history has one entry for all turns of a down", async () => {
@@ -387,7 +391,7 @@ Deno.test("a wait after work on data takes no program that ends at once for runn
       Services,
     });
     await world.sim.pass(90);
-    const { Result, Services: [web] } = world.sim.store.get("operation", ID)!;
+    const { Result, Services: [web] } = findOperation(world.sim.store, ID)!;
     assert.match(`${Result} ${web!.Reason ?? ""}`, said);
   }
 });
@@ -406,7 +410,7 @@ Deno.test("the dashboard's retry after a lost answer restarts nothing twice", as
   await assert.rejects(restart, /lost/);
   isLost = false;
   await restart();
-  assert.equal(world.sim.store.count("operation"), 1);
+  assert.equal(operationsOf(world.sim.store).length, 1);
   assert.deepEqual(world.events.splice(0), EVENTS.restart);
   await restart();
   assert.deepEqual(world.events, EVENTS.restart, "a later restart is a new one");

@@ -40,6 +40,7 @@ import { readContent } from "@/src/features/stacks/project_files/adapters/read_c
 import { FILE_CALLS } from "@/src/features/stacks/project_files/model/file_calls.ts";
 import { decodeArgs } from "@/src/model/calls/node_call.ts";
 import { OWN_LEVELS } from "@/src/model/upgrade/format.ts";
+import { putDeployment } from "@/src/features/stacks/records/core/deployment_job.ts";
 
 export type Files = Readonly<Record<string, string>>;
 
@@ -208,7 +209,7 @@ export class World implements AsyncDisposable {
       await Promise.resolve();
       this.change((tx) => {
         for (const one of openOperations(tx)) {
-          tx.update("operation", {
+          tx.update("job", {
             ...one,
             Services: one.Services.map(({ Goal: _, ...rest }) => rest),
           });
@@ -380,7 +381,7 @@ function settle(tx: Transaction): string[] {
     if (job.Step === "stop") advance(tx, job.ID);
     if (job.Step !== "judge") continue;
     const Services = job.Services.map((one) => ({ ...one, State: "ready" as const }));
-    tx.update("deployment", { ...job, Services, Step: "done", Result: "converged" });
+    putDeployment(tx, { ...job, Services, Step: "done", Result: "converged" });
   }
   const [At, made] = [timeText(tx.nowMs), [] as string[]];
   for (const { Spec } of tx.all("service")) {

@@ -29,6 +29,7 @@ import { readProject } from "@/src/core/stack/load/pasted_project.ts";
 import { OWN_LEVELS } from "@/src/model/upgrade/format.ts";
 import { jobOfStack } from "@/src/features/backups/records/model/data_job.ts";
 import { deleteLeftovers } from "@/src/features/clones/removal/delete_leftovers.leader.ts";
+import { putDeployment } from "@/src/features/stacks/records/core/deployment_job.ts";
 
 export const SHOP = "/fleet/stacks/shop";
 
@@ -183,7 +184,7 @@ export async function stackDataWorld(beforeCall: () => void = () => {}) {
   const endDeployments = () =>
     write((tx) => {
       for (const job of [...tx.all("deployment")]) {
-        tx.update("deployment", { ...job, Step: "done" });
+        putDeployment(tx, { ...job, Step: "done" });
       }
     });
   const deploy = async (File = shopFile(), word = "first", stack = "shop") => {

@@ -7,6 +7,7 @@ import { carryoversOf } from "../protection/model/carryover.ts";
 import { recordId } from "../records/model/stack.ts";
 import { withOneOffs } from "../records/core/stack_services.ts";
 import { idsInStack } from "./plan_down.core.ts";
+import { removeDeployment } from "../records/core/deployment_job.ts";
 
 /** Opens a deployment that waits for the end of the tasks, and then removes the networks. */
 export function removeAllServices(context: ControlContext, name: string): void {
@@ -33,7 +34,6 @@ export function removeFilesAndNetworks(context: ControlContext, name: string): v
 export function forgetStack(tx: Transaction, name: string): void {
   for (const { ID } of carryoversOf(tx, name)) tx.remove("carryover", ID);
   for (const { ID } of rowsOfStack(tx, name)) tx.remove("protection", ID);
-  const down = recordId(name, "down");
-  if (tx.get("deployment", down)) tx.remove("deployment", down);
+  removeDeployment(tx, recordId(name, "down"));
   if (tx.get("stack", name)) tx.remove("stack", name);
 }

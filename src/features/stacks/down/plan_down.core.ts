@@ -7,9 +7,8 @@ import type { DownRequest } from "./down_request.model.ts";
 import { joinRefusals } from "../writes/core/joined_refusals.ts";
 import { rehearse } from "../writes/core/rehearsal.ts";
 import { planOperation, type Requester } from "../operations/core/plan_operation.ts";
-import type { NewOperation } from "../operations/operation.model.ts";
+import { downId, findOperation, type NewOperation } from "../operations/operation.model.ts";
 import { stopsBeforeRemoval } from "../operations/core/step.ts";
-import { recordId } from "../records/model/stack.ts";
 import type { Service } from "@/src/model/services/service.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import type { View } from "@/src/model/view.ts";
@@ -90,7 +89,7 @@ function stopOrder(
   const turns = planOperation(view, requester, { ...options, Kind: "down", Services });
   const hasDependencies = turns.Services.some(({ Needs }) => Needs.length > 0);
   const hasStopHooks = chosen.some((service) => stopsBeforeRemoval(turns, service));
-  const earlierDownRuns = view.get("operation", recordId(stack, "down"))?.Result === "running";
+  const earlierDownRuns = findOperation(view, downId(stack))?.Result === "running";
   const hasOwnGrace = options.GraceSeconds !== undefined;
   return hasDependencies || hasOwnGrace || hasStopHooks || earlierDownRuns ? turns : undefined;
 }

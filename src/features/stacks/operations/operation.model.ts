@@ -1,9 +1,12 @@
-/** The request and the stored record of an operation. */
+/** The request for an operation, and its row in the table `job`. */
 import { ConfigReference, SecretReference } from "@/src/model/containers/container_spec.ts";
 import { bool, type Infer, int, list, obj, oneOf, opt, str, uint } from "@/src/model/json.ts";
-import { metaFields } from "@/src/model/meta.ts";
+import type { metaFields } from "@/src/model/meta.ts";
 import type { Readiness } from "@/src/model/services/readiness.ts";
-import { Goal } from "../records/model/stack.ts";
+import { Goal, recordId } from "../records/model/stack.ts";
+import { commonJobFields } from "@/src/model/stored_job.ts";
+import { findJob, jobsOfKind } from "@/src/model/job.ts";
+import type { View } from "@/src/model/view.ts";
 
 /** `wait` changes nothing. It follows services that start again after work on their data. */
 const ASKED_KINDS = ["stop", "start", "restart", "wait"] as const;
@@ -75,10 +78,12 @@ const Target = obj({
 });
 export type Target = Infer<typeof Target>;
 
-/** The stored record. A `down` also has a deployment record, and the two have the same id. */
+export const OPERATION_KINDS = [...ASKED_KINDS, "down"] as const;
+
+/** Only a `down` has `Stack`. It removes the services for the stack's removal, which clients follow. */
 export const Operation = obj({
-  ...metaFields,
-  Kind: oneOf([...ASKED_KINDS, "down"]),
+  ...commonJobFields,
+  Kind: oneOf(OPERATION_KINDS),
   /** In the order of their turns. */
   Services: list(Target),
   ...optionFields,
@@ -94,9 +99,23 @@ export type NewOperation = Omit<Operation, keyof typeof metaFields>;
 
 declare module "@/src/model/objects.ts" {
   interface Objects {
+    /** Only until the migration. */
     operation: Operation;
   }
 }
+
+declare module "@/src/model/stored_job.ts" {
+  interface JobsByKind extends Record<typeof OPERATION_KINDS[number], Operation> {}
+}
+
+/** Those that have ended are included, for some minutes. */
+export const operationsOf = (view: View): Operation[] => jobsOfKind(view, OPERATION_KINDS);
+
+export const findOperation = (view: View, id: string): Operation | undefined =>
+  findJob(view, id, OPERATION_KINDS);
+
+/** The id of the operation that removes a stack's services. */
+export const downId = (stack: string): string => `${recordId(stack, "down")}.stop`;
 
 export const isStop = ({ Kind }: Pick<Operation, "Kind">): boolean =>
   Kind === "stop" || Kind === "down";

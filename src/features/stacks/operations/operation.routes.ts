@@ -22,6 +22,7 @@ import {
 import {
   AWAITED,
   type Awaited,
+  findOperation,
   OperationRequest,
   type ReadinessAnswer,
   type Verdict,
@@ -87,9 +88,9 @@ export const operationRoutes: readonly Route[] = [
     async serve(c, { backend, query: { after = -1 } }) {
       const id = c.req.param("id");
       const record = await next(backend, {
-        read: (view) => view.get("operation", id),
+        read: (view) => findOperation(view, id),
         isNew: (operation) => operation?.Result !== "running" || operation.Version.Index > after,
-        matters: ({ table, object }) => table === "operation" && object.ID === id,
+        matters: ({ table, object }) => table === "job" && object.ID === id,
       }, c.req.raw.signal);
       // Without this refusal, a client would wait for ever while the cluster has no leader.
       const isIdle = !record || (record.Result === "running" && record.Version.Index <= after);

@@ -15,6 +15,21 @@ import { maybeFallBackToCopies } from "../../project_files/core/fall_back_to_cop
 import { deploymentVerdict } from "../../verdict/core/deployment_verdict.ts";
 import { giveUp, openOperations } from "../../operations/core/records.ts";
 import { withConstraints } from "../../placement/core/constraints.ts";
+import { putDeployment } from "../../records/core/deployment_job.ts";
+
+type Step = (tx: Transaction, deployment: Deployment) => ReturnType<typeof deploymentVerdict>;
+
+const judgeTasks: Step = (tx, deployment) => deploymentVerdict(tx, deployment, tx.nowMs);
+
+/**
+ * The request has applied the specs. A deployment then takes the steps `judge` and `watch`, and a
+ * removal takes `stop`. Each waits for the store, and returns the record with its next step.
+ */
+const STEPS: Readonly<Record<Exclude<Deployment["Step"], "done">, Step>> = {
+  judge: judgeTasks,
+  watch: judgeTasks,
+  stop: (tx, removal) => ({ next: advanceRemoval(tx, removal), wakeAtMs: timeMs(removal.Until) }),
+};
 
 /**
  * Updates the deployment with this id.
@@ -23,11 +38,9 @@ import { withConstraints } from "../../placement/core/constraints.ts";
 export function advance(tx: Transaction, id: string): number | undefined {
   const before = tx.get("deployment", id);
   if (!before || before.Step === "done") return undefined;
-  const { next: judged, wakeAtMs } = before.Step === "stop"
-    ? { next: advanceRemoval(tx, before), wakeAtMs: timeMs(before.Until) }
-    : deploymentVerdict(tx, before, tx.nowMs);
+  const { next: judged, wakeAtMs } = STEPS[before.Step](tx, before);
   const next = judged.Result === before.Result ? judged : revisedResult(tx, judged);
-  if (storedText(next) !== storedText(before)) tx.update("deployment", next);
+  if (storedText(next) !== storedText(before)) putDeployment(tx, next);
   // `ReachedAt` is set once all services have met the deployment's goal.
   if (next.ReachedAt) removeTakeoverConstraints(tx, next);
   return next.Step === "done" || wakeAtMs === Infinity ? undefined : wakeAtMs;
@@ -55,6 +68,8 @@ const storedText = (deployment: Deployment): string =>
  */
 export function endJudging(tx: Transaction): void {
   const Reason = "the cluster was restored from a backup that has no result of this deployment";
+  // The migration runs later, and would let these go on.
+  for (const { ID } of [...tx.all("operation")]) tx.remove("operation", ID);
   for (const operation of openOperations(tx)) {
     giveUp(tx, operation, "the cluster was restored from a backup");
   }
@@ -62,7 +77,7 @@ export function endJudging(tx: Transaction): void {
     // `judge` waits for the result, and `watch` follows the tasks for some minutes after it.
     if (deployment.Step !== "judge" && deployment.Step !== "watch") continue;
     const verdict = deployment.Result === "deploying" && { Result: "cancelled", Reason } as const;
-    tx.update("deployment", { ...deployment, ...verdict, Step: "done" });
+    putDeployment(tx, { ...deployment, ...verdict, Step: "done" });
     removeTakeoverConstraints(tx, deployment);
   }
 }

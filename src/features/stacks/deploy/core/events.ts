@@ -32,11 +32,11 @@ export function historyEntriesOfDeployment(
 }
 
 /**
- * A `down` removes its services step by step, in an operation with the id of its deployment record.
+ * A `down` removes its services step by step, in an operation.
  * `Count: 0` makes each step continue the history's entry for that `down`, and not add another.
  */
-export function removalNews({ object }: Applied<"operation">, view: View): News[] {
-  if (object.Result === "failed") return [];
-  const down = view.get("deployment", object.ID);
+export function removalNews({ object }: Applied<"job">, view: View): News[] {
+  if (object.Kind !== "down" || object.Result === "failed") return [];
+  const down = view.get("deployment", recordId(object.Stack!, "down"));
   return down ? [{ At: down.UpdatedAt, Kind: "taken-down", Apps: [down.Stack], Count: 0 }] : [];
 }

@@ -6,14 +6,11 @@ import type { Transaction } from "@/src/core/store/transaction.ts";
 import { timeText } from "@/src/model/meta.ts";
 import { storeStack } from "../../records/core/data_list.ts";
 import { advance } from "./deployment_step.ts";
-import {
-  DEFAULT_TIMEOUT_MS,
-  type Deployment,
-  recordId,
-  type StackData,
-} from "../../records/model/stack.ts";
+import { DEFAULT_TIMEOUT_MS, type Deployment, type StackData } from "../../records/model/stack.ts";
 import { giveUp } from "../../operations/core/records.ts";
 import { currentDeployment } from "../../versions/model/stack_lookups.ts";
+import { putDeployment } from "../../records/core/deployment_job.ts";
+import { downId, findOperation } from "../../operations/operation.model.ts";
 
 const MAX_TIMEOUT_MS = 7 * 24 * 3_600_000;
 
@@ -45,13 +42,7 @@ export function openDeployment(
   endLastDeployment(tx, record);
   if (record.Step !== "stop") endRemoval(tx, record.Stack);
   storeStack(tx, record.Stack, { Data, Current: record.ID });
-  const stored = tx.get("deployment", record.ID);
-  if (stored) {
-    const { Version, CreatedAt, UpdatedAt } = stored;
-    tx.update("deployment", { ...record, Version, CreatedAt, UpdatedAt });
-  } else {
-    tx.create("deployment", record);
-  }
+  putDeployment(tx, record);
   advance(tx, record.ID);
   return tx.get("deployment", record.ID)!;
 }
@@ -62,11 +53,11 @@ function endLastDeployment(tx: Transaction, next: NewDeployment): void {
   const isTakenDown = next.Step === "stop" && last.Step !== "stop";
   const ending = isTakenDown ? "interrupted" : "replaced";
   const Result = last.Result === "deploying" ? ending : last.Result;
-  tx.update("deployment", { ...last, Step: "done", Result });
+  putDeployment(tx, { ...last, Step: "done", Result });
 }
 
 /** A `fleet down` that still removes services one by one must not remove the new ones. */
 function endRemoval(tx: Transaction, stack: string): void {
-  const removal = tx.get("operation", recordId(stack, "down"));
+  const removal = findOperation(tx, downId(stack));
   if (removal?.Result === "running") giveUp(tx, removal, `${stack} was deployed meanwhile`);
 }

@@ -11,7 +11,7 @@ import type { Write } from "../../writes/write.model.ts";
 import { type Deployment, type Progress, recordId } from "../../records/model/stack.ts";
 import { stopLimitMs } from "../../operations/core/stop_progress.ts";
 import { beginOperation } from "../../operations/core/records.ts";
-import type { NewOperation } from "../../operations/operation.model.ts";
+import { downId, type NewOperation } from "../../operations/operation.model.ts";
 import { noteRemoval } from "../../versions/core/edits.ts";
 import { currentDeployment } from "../../versions/model/stack_lookups.ts";
 
@@ -67,7 +67,7 @@ export function storeRemoval(
     ...(call.isForRestore && { IsWayBack: true }),
     Step: "stop",
   });
-  if (turns) beginOperation(context, deployment.ID, turns);
+  if (turns) beginOperation(context, downId(name), { ...turns, Stack: name });
   return { deployment };
 }
 

@@ -13,13 +13,18 @@ import { timeMs } from "@/src/model/meta.ts";
 import type { View } from "@/src/model/view.ts";
 import {
   failureOf,
+  findOperation,
   isStop,
   type NewOperation,
   Operation,
+  operationsOf,
   type Target,
 } from "../operation.model.ts";
 import { noteRemoval } from "../../versions/core/edits.ts";
 import { step, withWarnings } from "./step.ts";
+import { putDeployment } from "../../records/core/deployment_job.ts";
+import { recordId } from "../../records/model/stack.ts";
+import { putJob } from "@/src/core/control/jobs.ts";
 
 /** An ended operation stays this long, for a client that has lost its connection. */
 const KEPT_MS = 300_000;
@@ -29,7 +34,7 @@ const MAX_OPERATIONS = 100;
 type Context = Pick<ControlContext, "tx" | "newId" | "trace">;
 
 export const openOperations = (view: View): Operation[] =>
-  [...view.all("operation")].filter(({ Result }) => Result === "running").sort(oldestFirst);
+  operationsOf(view).filter(({ Result }) => Result === "running").sort(oldestFirst);
 
 const oldestFirst = (a: Operation, b: Operation): number =>
   timeMs(a.CreatedAt) - timeMs(b.CreatedAt) || (a.ID < b.ID ? -1 : 1);
@@ -41,18 +46,18 @@ const oldestFirst = (a: Operation, b: Operation): number =>
 export function beginOperation(context: Context, id: string, request: NewOperation): Operation {
   const { tx } = context;
   const isRepeated = ({ Key, Actor }: Operation) => Key === request.Key && Actor === request.Actor;
-  const first = request.Key === undefined ? undefined : [...tx.all("operation")].find(isRepeated);
+  const first = request.Key === undefined ? undefined : operationsOf(tx).find(isRepeated);
   if (first) return first;
-  const stored = tx.get("operation", id);
+  const stored = findOperation(tx, id);
   if (stored) {
     replaceOperation(tx, stored, request);
   } else {
     makeRoom(tx, request);
-    tx.create("operation", { ...request, ID: id });
+    putJob(tx, { ...request, ID: id });
   }
   endOpposedOperations(tx, request);
-  takeStep(context, tx.get("operation", id)!);
-  return tx.get("operation", id)!;
+  takeStep(context, findOperation(tx, id)!);
+  return findOperation(tx, id)!;
 }
 
 /** A second `down` has the id of the first. It keeps the first one's other targets. */
@@ -61,9 +66,8 @@ function replaceOperation(tx: Transaction, stored: Operation, request: NewOperat
   const inherited = stored.Result === "running"
     ? stored.Services.filter((target) => !isRequested(target))
     : [];
-  const { ID, Version, CreatedAt, UpdatedAt } = stored;
   const Services = [...inherited, ...request.Services];
-  tx.update("operation", { ...request, ID, Version, CreatedAt, UpdatedAt, Services });
+  putJob(tx, { ...request, ID: stored.ID, Services });
   for (const target of inherited) {
     if (target.State === "working") setGrace(tx, request, target);
   }
@@ -86,7 +90,7 @@ function endOpposedOperations(tx: Transaction, request: NewOperation): void {
  * oldest operation that is no stop.
  */
 function makeRoom(tx: Transaction, request: NewOperation): void {
-  const ofPerson = [...tx.all("operation")]
+  const ofPerson = operationsOf(tx)
     .filter(({ Actor }) => Actor === request.Actor)
     .sort(oldestFirst);
   if (ofPerson.length < MAX_OPERATIONS) return;
@@ -98,7 +102,7 @@ function makeRoom(tx: Transaction, request: NewOperation): void {
       `${request.Actor} has ${ofPerson.length} stops and starts under way: wait for one of them`,
     );
   }
-  tx.remove("operation", spare.ID);
+  tx.remove("job", spare.ID);
 }
 
 /**
@@ -107,10 +111,10 @@ function makeRoom(tx: Transaction, request: NewOperation): void {
  */
 export function advanceOperations({ tx, newId }: Context): number {
   let wakeAtMs = Infinity;
-  for (const operation of [...tx.all("operation")].sort(oldestFirst)) {
+  for (const operation of operationsOf(tx).sort(oldestFirst)) {
     if (operation.Result !== "running") {
       const keptUntilMs = timeMs(operation.UpdatedAt) + KEPT_MS;
-      if (keptUntilMs <= tx.nowMs) tx.remove("operation", operation.ID);
+      if (keptUntilMs <= tx.nowMs) tx.remove("job", operation.ID);
       else wakeAtMs = Math.min(wakeAtMs, keptUntilMs);
       continue;
     }
@@ -176,8 +180,8 @@ export function giveUp(tx: Transaction, operation: Operation, Reason: string): v
 
 /** Writes the record if it has changed, and cleans up if the operation has ended. */
 function store(tx: Transaction, operation: Operation): void {
-  const stored = tx.get("operation", operation.ID)!;
-  if (canonicalText(operation) !== canonicalText(stored)) tx.update("operation", operation);
+  const stored = findOperation(tx, operation.ID)!;
+  if (canonicalText(operation) !== canonicalText(stored)) tx.update("job", operation);
   if (operation.Result === "running") return;
   if (operation.Kind === "restart" && operation.GraceSeconds !== undefined) {
     restoreGrace(tx, operation);
@@ -197,10 +201,11 @@ function restoreGrace(tx: Transaction, operation: Operation): void {
   }
 }
 
-/** A `down` also has a deployment record with the same id, which clients follow. */
+/** Clients follow a `down` in the record of the stack's removal. */
 function failDeploymentOfDown(tx: Transaction, operation: Operation): void {
-  const deployment = tx.get("deployment", operation.ID);
+  if (operation.Stack === undefined) return;
+  const deployment = tx.get("deployment", recordId(operation.Stack, "down"));
   if (deployment?.Step !== "stop") return;
   const Reason = failureOf(operation);
-  tx.update("deployment", { ...deployment, Step: "done", Result: "failed", Reason });
+  putDeployment(tx, { ...deployment, Step: "done", Result: "failed", Reason });
 }

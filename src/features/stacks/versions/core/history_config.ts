@@ -9,6 +9,7 @@ import type { Config } from "@/src/model/files/config.ts";
 import { VERSION_LABEL } from "@/src/model/stacks/stack_version.ts";
 import type { View } from "@/src/model/view.ts";
 import { stackOf } from "../../records/core/stack_services.ts";
+import { removeDeployment } from "../../records/core/deployment_job.ts";
 
 /** A config's name has at most 64 characters. */
 const MAX_STACK_CHARS = 50;
@@ -34,7 +35,10 @@ export function newHistoryConfig(view: View, stack: string): Config["Spec"] | un
 export function forgetHistory(tx: Transaction, config: Config): void {
   if (!isHistory(config)) return;
   const name = stackOf(config);
-  for (const table of ["version", "deployment", "edit"] as const) {
+  for (const { ID, Stack } of [...tx.all("deployment")]) {
+    if (Stack === name) removeDeployment(tx, ID);
+  }
+  for (const table of ["version", "edit"] as const) {
     for (const { ID, Stack } of [...tx.all(table)]) {
       if (Stack === name) tx.remove(table, ID);
     }

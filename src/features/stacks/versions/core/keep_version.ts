@@ -16,6 +16,7 @@ import { hasRun, historyOf, type StackHistoryEntry } from "./history.ts";
 import { runsTheSame } from "./same_versions.ts";
 import { sameValue } from "@/src/core/dispatcher/assignments.ts";
 import { removeOldPacked } from "./packed_secrets.ts";
+import { removeDeployment } from "../../records/core/deployment_job.ts";
 import { withoutMiddle } from "@/src/base/without_middle.ts";
 import { MAX_OUTPUT_CHARS } from "@/src/core/stack/build/build_log.ts";
 
@@ -118,7 +119,7 @@ function forget(tx: Transaction, { version, deployment }: StackHistoryEntry): vo
   const { FileConfig } = version;
   if (FileConfig && tx.get("config", FileConfig)) tx.remove("config", FileConfig);
   tx.remove("version", version.ID);
-  if (deployment) tx.remove("deployment", deployment.ID);
+  if (deployment) removeDeployment(tx, deployment.ID);
 }
 
 /** The images, configs and secrets that the named services have now, and the mounted files. */

@@ -35,7 +35,7 @@ declare module "@/src/model/stored_job.ts" {
 export const failoverRules: JobRules<FailoverRow> = {
   schema: FailoverRow,
   describe,
-  show({ Problem: _, ...job }, { visible }) {
+  show(job, { visible }) {
     const Names = job.Names.filter((name) => visible.get("volume", name));
     return Names.length > 0 ? { ...job, Names } : undefined;
   },
@@ -44,14 +44,18 @@ export const failoverRules: JobRules<FailoverRow> = {
 export const isNodeReady = (view: View, { NodeID }: FailoverRow): boolean =>
   view.get("node", NodeID)?.Status.State === "ready";
 
-function describe(view: View, job: FailoverRow): JobDescription {
+/** While the node is lost, the app waits as for any other lost data, and no job is listed. */
+function describe(view: View, job: FailoverRow): JobDescription | undefined {
+  if (!isNodeReady(view, job)) return undefined;
   const { Kind, Names, Problem } = job;
   const node = nameOfNode(view, job.NodeID);
-  const progress = isNodeReady(view, job)
-    ? { Step: `putting the copy on ${node} in place`, ...(Problem !== undefined && { Problem }) }
-    : { Step: `waits for ${node}`, Waits: true };
-  const Refusal = `the copy on ${node} may be in place in part: let that finish`;
-  return { Kind, Names, ...progress, Cancel: { Refusal } };
+  return {
+    Kind,
+    Names,
+    Step: `putting the copy on ${node} in place`,
+    ...(Problem !== undefined && { Problem }),
+    Cancel: { Refusal: `the copy on ${node} may be in place in part: let that finish` },
+  };
 }
 
 /** When the data on the node was chosen for a failover that has not ended. */

@@ -1,32 +1,25 @@
-/**
- * Shows each open deployment in the cluster's list of running jobs, and says what cancelling it
- * does.
- */
-import type { RunningJob } from "@/src/core/control/jobs.ts";
+/** How a deployment and a removal are listed, and what cancelling them does. */
+import type { JobDescription, JobRules } from "@/src/core/control/jobs.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
-import type { View } from "@/src/model/view.ts";
-import { currentDeployment } from "../../versions/model/stack_lookups.ts";
 import type { Deployment } from "../../records/model/stack.ts";
 import { silenceOf } from "../../verdict/core/silent_nodes.ts";
+import { DeploymentRow, ensureJobOf, putDeployment } from "../../records/core/deployment_job.ts";
+import type { Migration } from "@/src/core/control/migrations.ts";
 
-export function* deploymentJobs(view: View): Iterable<RunningJob> {
-  for (const { ID: Stack } of view.all("stack")) {
-    const open = currentDeployment(view, Stack);
-    if (open?.Step !== "judge" && open?.Step !== "stop") continue;
-    yield {
-      ID: open.ID,
-      Stack,
-      // The nodes that the deployment waits for, and since when they have shown no progress.
-      silence: () => silenceOf(view, open),
-      end: ({ tx }) => cancelDeployment(tx, open),
-      ...describe(open),
-    };
-  }
-}
+export const deploymentRules: JobRules<DeploymentRow> = {
+  schema: DeploymentRow,
+  describe(view, { ID, Stack }) {
+    const open = view.get("deployment", ID);
+    return open && { Stack, ...describe(open), silence: () => silenceOf(view, open) };
+  },
+  cancel: ({ tx }, { ID }) => cancelDeployment(tx, tx.get("deployment", ID)!),
+};
+
+export const deploymentMigration: Migration = { to: 8, table: "deployment", convert: ensureJobOf };
 
 function describe(
   { Stack, Step, Services }: Deployment,
-): Pick<RunningJob, "Kind" | "Step" | "Cancel"> {
+): Pick<JobDescription, "Kind" | "Step" | "Cancel"> {
   if (Step === "stop") {
     const Refusal = `the services of ${Stack} are removed already: deploy them again`;
     return { Kind: "removal", Step: "stopping the tasks", Cancel: { Refusal } };
@@ -51,5 +44,5 @@ function cancelDeployment(tx: Transaction, open: Deployment): void {
     const paused = { State: "paused", Message: "the deployment was cancelled" } as const;
     tx.update("service", { ...service, UpdateStatus: { ...status, ...paused } });
   }
-  tx.update("deployment", { ...open, Step: "done", Result: "cancelled" });
+  putDeployment(tx, { ...open, Step: "done", Result: "cancelled" });
 }
