@@ -11,6 +11,7 @@ import type { Person } from "@/src/model/access/person.ts";
 import { OWN_LEVELS } from "@/src/model/upgrade/format.ts";
 import { SHOP, stackDataWorld } from "../volumes/stack_data_world.ts";
 import { backups } from "@/src/features/backups/feature.ts";
+import { dataJobs } from "@/src/features/backups/records/model/data_job.ts";
 
 type World = Awaited<ReturnType<typeof stackDataWorld>>;
 
@@ -31,7 +32,7 @@ const RESULTS = { backup: "LastBackup", restore: "LastRestore" } as const;
 const db = (world: World) => world.store.get("volume", "shop_db")!;
 
 function isIdle({ store }: World): boolean {
-  return store.count("job") === 0 && ![...store.all("volume")].some(reservationOf);
+  return dataJobs(store).length === 0 && ![...store.all("volume")].some(reservationOf);
 }
 
 for (const { path, kind, body, calls } of JOBS) {
