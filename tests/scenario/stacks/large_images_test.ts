@@ -84,7 +84,10 @@ Deno.test("later versions are stored at once, and the first stays for a rollback
   assert.deepEqual([...world.images.pending], [first]);
   assert.equal(usedImages(world.store).size, 3);
   world.images.remove(first);
+  const asked: string[] = [];
+  world.images.failure = (name) => void asked.push(name);
   await world.fleet("stack rollback -y --to 1 shop");
+  assert.match(asked[0] ?? "", /^127\.0\.0\.1:2378\//, "the pull asks the cluster first");
   assert.equal(world.container("web").Image, `${TAG}@${first}`);
 });
 

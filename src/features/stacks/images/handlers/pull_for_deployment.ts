@@ -5,7 +5,8 @@
 import type { RouteParts } from "@/src/api/routes/parts.ts";
 import { askWithLogins, type LookupLogins } from "@/src/api/routes/services/lookup_logins.ts";
 import { messageOf } from "@/src/base/errors.ts";
-import { copyOf } from "@/src/model/images/cluster_image.ts";
+import { copyById } from "@/src/features/images/model/engine_copy.ts";
+import { copyOf, IMAGE_REGISTRY } from "@/src/model/images/cluster_image.ts";
 import { withoutDigest } from "@/src/model/images/image_digest.ts";
 import { isPullLimit, pullLimitError } from "@/src/model/images/pull_limit.ts";
 import { loginInHeader } from "@/src/model/images/registry_login.ts";
@@ -80,6 +81,12 @@ async function pullFromCluster(pull: Pull): Promise<EngineImage | undefined> {
   const copy = copyOf(image);
   // The cluster keeps only the variants for its nodes' own architectures.
   if (!copy || platform) return undefined;
+  const { value: stored } = await parts.own.read((view) => copyById(view, image), signal);
+  if (stored) {
+    const name = `${IMAGE_REGISTRY}/${stored.Name}@${stored.Digest}`;
+    await readToEnd(await startPull(pull, name, {}));
+    return await engine.byName(name);
+  }
   // The person's header is passed on only if it really contains a login.
   const auth = loginInHeader(logins.given) ? logins.given : undefined;
   // `share` makes the cluster fetch the image, and says whether this node can pull it there.
