@@ -56,6 +56,7 @@ export const CLONES: Scene = {
       peer: `cp -a $PEER_ROWS/. \${PEER_ROWS/shop_rows/twin_rows} &&
              docker compose -f clone.yaml -p twin up -d`,
     },
+    { fleet: "stack open --yes twin" },
     {
       fleet: "stack rm --volumes --yes twin",
       peer: "docker compose -f clone.yaml -p twin down --volumes",
