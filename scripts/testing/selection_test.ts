@@ -41,7 +41,13 @@ Deno.test("an area, a test's name or its path selects tests, and a typo lists th
 });
 
 Deno.test("an area beside release chooses among the jobs of that tier", () => {
-  assert.deepEqual(names("release", "vm"), ["vm/engines", "vm/selinux", "vm/service", "vm/stock"]);
+  assert.deepEqual(names("release", "vm"), [
+    "vm/engines",
+    "vm/seal",
+    "vm/selinux",
+    "vm/service",
+    "vm/stock",
+  ]);
   assert.deepEqual(names("long"), names("release"));
   assert.throws(() => select(["release", "vm", "managers"]), /CI has all jobs of managers/);
   assert.deepEqual(names("long", "managers"), [...names("long"), ...names("managers")]);

@@ -149,6 +149,7 @@ const RELEASE_TESTS: readonly string[] = [
   "home/engine_stop",
   // CI has IPVS and ESP on Debian's kernel in vm/mesh_kernel.
   "vm/engines",
+  "vm/seal",
   "vm/selinux",
   "vm/service",
   "vm/stock",

@@ -9,12 +9,12 @@ import type { MeshKind } from "@/src/core/network/balancing/balancer.ts";
 import { type DesiredState, desiredState } from "@/src/core/network/desired.ts";
 import { desiredEsp, planEsp } from "@/src/core/network/esp.ts";
 import { ipvsLine, ipvsServices, parseIpvs, planIpvs } from "@/src/core/network/balancing/ipvs.ts";
-import { nftBridgeRules } from "@/src/core/network/nftables/bridge.ts";
 import { nftScript } from "@/src/core/network/nftables/patch.ts";
 import { nftRuleset } from "@/src/core/network/nftables/ruleset.ts";
 import type { EndpointAssignment, NetworkAssignment } from "@/src/model/calls/session.ts";
 import { thousandServices } from "../support/thousand_services.ts";
 import { captureDuring } from "./support/cable_capture.ts";
+import { enforce } from "./support/enforce.ts";
 import { leanImage } from "./support/lean_image.ts";
 import type { VirtualMachine } from "./support/virtual_machine.ts";
 import { type VmLab, withVms } from "./support/vm_lab.ts";
@@ -117,17 +117,6 @@ const udpClient = (port = 9000, from = 0, seconds = 5): string =>
  */
 const sctpClient = (node = NODE) =>
   `perl -e 'alarm 10; socket(S,2,1,132) or die; connect(S,pack("S n C4 x8",2,9100,${node})) or die "$!"; recv(S,$b,9,0); print "$b\\n"; send(S,"x",0)'`;
-
-async function enforce(machine: VirtualMachine, mesh: MeshKind, desired: DesiredState) {
-  const had = parseIpvs(await machine.must("ipvsadm -Sn"));
-  const lines = planIpvs(mesh === "ipvs" ? ipvsServices(desired) : [], had).map(ipvsLine);
-  await machine.must(`ipvsadm -R <<'END'\n${lines.join("\n")}\nEND`);
-  await machine.must(
-    `nft -f - <<'END'\n${nftScript(nftRuleset(desired, mesh))}${
-      nftScript(nftBridgeRules(desired))
-    }\nEND`,
-  );
-}
 
 const times = (count: number, command: string) =>
   `i=0; while [ $i -lt ${count} ]; do ${command}; i=$((i + 1)); done`;

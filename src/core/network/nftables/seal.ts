@@ -61,6 +61,7 @@ export function sealChains(state: DesiredState, mesh: MeshKind): Chain[] {
         "drop",
       ]),
     ),
+    ...mesh === "ipvs" ? [unbalancedChain(sealed)] : [],
     baseChain("seal-forward", "filter hook forward priority -10", [
       ...forEach("iifname", "outward", ({ bridge }) => [
         `oifname != "${bridge}" ${ANSWERS}`,
@@ -79,6 +80,18 @@ export function sealChains(state: DesiredState, mesh: MeshKind): Chain[] {
     ),
     ...standInChains(state),
   ];
+}
+
+/**
+ * Runs after IPVS. A virtual address is one of the host's own. So the host would get the packets that
+ * IPVS leaves: those of other protocols, and all while it lacks that service.
+ */
+function unbalancedChain(sealed: Networks): Chain {
+  return baseChain(
+    "seal-unbalanced",
+    "filter hook input priority 110",
+    lookUp(`${HAS_OWN_MARK} iifname`, sealedBridges(sealed), "drop"),
+  );
 }
 
 /**
