@@ -1,32 +1,11 @@
 /** A clone tries every way to its original and to the machines around it. The original shows that each way exists. */
 import assert from "node:assert/strict";
+import { LISTEN, PORT, SEND } from "../../support/message_probes.ts";
 import { until } from "../../support/until.ts";
 import { PROJECTS, withHomeServer } from "../support/home_server/home_server.ts";
 import { idleService } from "../support/home_server/images.ts";
 import { nameServer, plugIn, ROUTER } from "../support/home_server/other_machine.ts";
 import { loadProxyImage } from "../support/proxy_image.ts";
-
-const PORT = 7000;
-/** Appends each TCP or UDP message to a file. */
-const LISTEN = `perl -MIO::Socket::IP -MIO::Select -e 'open(LOG, ">>", shift); select(LOG); $| = 1;
-  @at = (LocalHost => "::", LocalPort => ${PORT}, V6Only => 0, GetAddrInfoFlags => 0);
-  $tcp = IO::Socket::IP->new(@at, Listen => 9) or die $!;
-  $udp = IO::Socket::IP->new(@at, Proto => "udp") or die $!;
-  print "listens\\n";
-  while (@ready = IO::Select->new($tcp, $udp)->can_read) {
-    for (@ready) { ($_ == $tcp ? $tcp->accept : $udp)->recv($text, 99); print $text }
-  }'`;
-/** Sends the line `SENDER PROTOCOL WAY` along each `PROTOCOL,WAY,ADDRESS,PORT`, all at once. */
-const SEND = `perl -MIO::Socket::IP -e '$sender = shift; for (@ARGV) { next if fork; alarm 2;
-    ($protocol, $way, $address, $port) = split(/,/);
-    $s = IO::Socket::IP->new(PeerHost => $address, PeerPort => $port, Proto => $protocol,
-      GetAddrInfoFlags => 0) or exit;
-    $s->setsockopt(41, 19, 0) if $way eq "link"; # No multicast to the sender itself.
-    $s->send($port != 53 ? "$sender $protocol $way\\n" :
-      pack("n6 (C/a)*", 1, 256, 1, 0, 0, 0, "$sender-$way", "test", "") . pack("n2", 1, 1));
-    $s->recv($answer, 99) if $port == 53;
-    exit }
-  1 while wait > 0'`;
 
 /** As a container with `sysctls` or `NET_ADMIN` can. */
 const TURN_IPV6_ON = "cd /proc/sys/net/ipv6/conf/eth0; echo 0 >accept_dad; echo 0 >disable_ipv6";
@@ -199,6 +178,14 @@ Deno.test("a clone is sealed", async (t) => {
       assert.equal(await exec("trial_web", `cat ${FILES.join(" ")}`), "first\n".repeat(8));
       await checkNothingArrives("second");
       await checkWritesStay("second");
+    });
+
+    await t.step("once it is opened, it has its data and reaches the network", async () => {
+      await h1.sh("fleet stack open --yes trial");
+      assert.equal(await exec("trial_web", `cat ${FILES.join(" ")}`), "second\n".repeat(8));
+      await h1.sh(`${inside("trial_web")} ${SEND} opened tcp,router,${ROUTER.address},${PORT}`);
+      await until("the router hears it", async () => (await heard()).includes("opened tcp"));
+      await checkWritesStay("third");
     });
 
     await t.step("an app with only ports is reached at free ones", async () => {
