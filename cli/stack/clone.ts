@@ -9,6 +9,7 @@ import type {
 } from "@/src/features/clones/records/model/clone_api.ts";
 import type { Checkout } from "@/src/features/stacks/read/checkout.model.ts";
 import type { Deployment } from "@/src/features/stacks/records/model/stack.ts";
+import { findingIn } from "@/src/features/stacks/verdict/deployment_findings.model.ts";
 import { ignoreMissing } from "@/src/client/client.ts";
 import { cleanPath } from "@/src/model/data/task_data.ts";
 import { EXIT } from "../exit_codes.ts";
@@ -92,8 +93,9 @@ async function untilMade(context: VerbContext, name: string): Promise<void> {
 async function reportStart(context: VerbContext, name: string): Promise<number> {
   const { client, print, warn } = context;
   // An app that Docker's client has deployed has no version, and so its clone has no deployment.
-  const deployment = await client.get<Deployment>(`${stackPath(name)}/deployments/1`)
-    .catch(ignoreMissing);
+  const readDeployment = () =>
+    client.get<Deployment>(`${stackPath(name)}/deployments/1`).catch(ignoreMissing);
+  const deployment = await readDeployment();
   const code = deployment ? await followDeployment(context, deployment, { quiet: true }) : EXIT.ok;
   const { Address, IsOpen, IsStopped } = await statusOf(context, name);
   const seal = IsOpen ? "with a way out" : "sealed";
@@ -102,10 +104,17 @@ async function reportStart(context: VerbContext, name: string): Promise<number> 
   } else if (IsStopped) {
     print(`${name} is stopped as its original was, and ${seal}: fleet up in its folder starts it`);
   } else {
-    const state = deployment ? "runs" : "is starting";
+    const state = startText(await readDeployment());
     print(printableLine(`${name} ${state}, ${seal}${Address ? `: ${Address}` : ""}`));
   }
   return code;
+}
+
+/** A service without a health check can still crash after the short wait of a plain `fleet up`. */
+function startText(deployment: Deployment | undefined): string {
+  if (!deployment) return "is starting";
+  const isHealthy = deployment.Services.every((service) => findingIn(service)?.Result === "works");
+  return isHealthy || deployment.Result === "converged" ? "runs" : "has started";
 }
 
 /**

@@ -8,6 +8,7 @@ import { HOME } from "../support/home_server/folders.ts";
 import type { HomeHost } from "../support/home_server/home_host.ts";
 import { PROJECTS, withHomeServer } from "../support/home_server/home_server.ts";
 import { idleService, loadToolsImage, TOOLS_IMAGE } from "../support/home_server/images.ts";
+import { BINARY } from "../support/fleet_lab.ts";
 import { registryOf, startRegistry } from "../support/judge/outsider.ts";
 import { loadMariadbImage } from "../support/mariadb_image.ts";
 import { loadPostgresImage, POSTGRES_IMAGE } from "../support/postgres_image.ts";
@@ -92,16 +93,70 @@ async function untilNothingIsLeft(hosts: readonly HomeHost[]): Promise<void> {
   await until("no list has a proof's clone", isUnlisted, 30_000, 2_000);
 }
 
+async function initWithRepository(host: HomeHost): Promise<void> {
+  const repository = `${host.labHost.layout.folder}/repository`;
+  await quickRepository(repository, PASSWORD);
+  await Deno.writeTextFile(`${repository}.password`, PASSWORD);
+  await host.sh(`fleet init --advertise-addr ${host.address}
+    fleet volume repository --password-file ${repository}.password ${repository}`);
+}
+
+/** Starts the agent again with a wall clock that is so many days behind. */
+async function restartDaysAgo({ labHost }: HomeHost, days: number): Promise<void> {
+  await labHost.stop("agent");
+  const fakeTime = {
+    LD_PRELOAD: "/usr/$LIB/faketime/libfaketimeMT.so.1",
+    FAKETIME: `-${days}d`,
+    DONT_FAKE_MONOTONIC: "1",
+  };
+  await labHost.startAgent([BINARY], [], days > 0 ? fakeTime : {});
+}
+
+Deno.test("proofs start by themselves", (t) =>
+  withHomeServer("weekly", {}, async (server) => {
+    const h1 = server.host("h1");
+    // libfaketime names its semaphores after process ids, which other hosts have too.
+    await h1.sh("mkdir -p /dev/shm; mount -t tmpfs shm /dev/shm");
+    await restartDaysAgo(h1, 8);
+    await initWithRepository(h1);
+    await h1.write(`${PROJECTS}/diary/data/rows`, "row\n");
+    await deploy(h1, "diary", { services: { app: idleService("./data:/data") } });
+    await h1.sh("fleet stack backup --all --schedule '0 3 * * *'; fleet stack backup diary");
+
+    for (const [days, which] of [[7, "a day after the schedule"], [0, "a week later"]] as const) {
+      await t.step(`a proof follows the nightly backup ${which}`, async () => {
+        await restartDaysAgo(h1, days);
+        const isProven = async () => {
+          const { stdout } = await h1.try("fleet status diary");
+          return /backup: proven \d+ s ago/.test(stdout);
+        };
+        await until("status shows a new proof", isProven, 300_000, 10_000);
+      });
+    }
+
+    await t.step("an app that needs a name outside, and says nothing, is no alarm", async () => {
+      await h1.write(`${PROJECTS}/bot/data/rows`, "row\n");
+      const script = "ping -c 1 other >/dev/null 2>&1 || exit 1; exec sleep 100000";
+      const app = { ...idleService("./data:/data"), command: ["sh", "-c", script] };
+      const networks = { default: { external: true, name: "common" } };
+      await h1.sh("fleet network create common");
+      await deploy(h1, "other", { services: { other: idleService() }, networks });
+      await deploy(h1, "bot", { services: { app }, networks });
+      await backUp(h1, "bot");
+      await assertProof(h1, "bot", 1, /app needs the internet or another app/);
+
+      const { stdout } = await h1.try("fleet stack clone bot trial");
+      assert.match(stdout, /Its project is in/);
+      assert.doesNotMatch(stdout, /trial runs/);
+    });
+  }));
+
 Deno.test("backups prove themselves", (t) =>
   withHomeServer("proofs", { hosts: 4 }, async (server) => {
     const [h1, h2, h3, outsider] = server.hosts as [HomeHost, HomeHost, HomeHost, HomeHost];
-    const repository = `${h1.labHost.layout.folder}/repository`;
-    await quickRepository(repository, PASSWORD);
-    await Deno.writeTextFile(`${repository}.password`, PASSWORD);
     await loadToolsImage(h1);
     await loadPostgresImage([h1.labHost]);
-    await h1.sh(`fleet init --advertise-addr ${h1.address}
-      fleet volume repository --password-file ${repository}.password ${repository}`);
+    await initWithRepository(h1);
     await h1.write(`${PROJECTS}/shop/dumps/shop.sql`, "COPY orders FROM stdin;\n");
     await h1.write(`${PROJECTS}/notes/uploads/photo.jpg`, "a photo");
     await deploy(h1, "shop", SHOP);

@@ -337,3 +337,16 @@ Deno.test("a clone's start is judged as that of a plain fleet up", async () => {
   const goalOf = (stack: string) => currentDeployment(shop.world.store, stack)!.Goal;
   assert.equal(goalOf("trial"), goalOf("shop"));
 });
+
+Deno.test("a clone that has not shown that it works is not said to run", async () => {
+  await using shop = await shopWorld();
+  const { world } = shop;
+  const stop = world.store.onApply(() => {
+    const deployment = currentDeployment(world.store, "trial");
+    if (deployment?.Result !== "converged") return;
+    const early = { ...deployment, Result: "deploying", ReachedAt: deployment.CreatedAt } as const;
+    queueMicrotask(() => world.change((tx) => tx.update("deployment", early)));
+  });
+  assert.match(await world.fleet("stack clone shop trial"), /trial has started, sealed/);
+  stop();
+});
