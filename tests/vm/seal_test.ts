@@ -6,7 +6,7 @@
 import assert from "node:assert/strict";
 import { desiredState } from "@/src/core/network/desired.ts";
 import type { Picture } from "@/src/core/network/picture.ts";
-import type { NetworkAssignment } from "@/src/model/calls/session.ts";
+import type { EndpointAssignment, NetworkAssignment } from "@/src/model/calls/session.ts";
 import { LISTEN, PORT, SEND } from "../support/message_probes.ts";
 import { until } from "../support/until.ts";
 import { enforce } from "./support/enforce.ts";
@@ -35,7 +35,7 @@ const service = (name: string, vip: string, published: number) =>
     ports: (["tcp", "udp"] as const).map((protocol) => ({ protocol, published, target: PORT })),
   }] as const;
 
-const task = (name: string, own: string, onMesh: string) => ({
+const task = (name: string, own: string, onMesh: string): EndpointAssignment => ({
   nodeId: "n1",
   serviceId: name,
   names: [],
