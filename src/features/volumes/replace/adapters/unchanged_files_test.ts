@@ -49,6 +49,15 @@ test("folders of unchanged files are set aside whole, also after a cut at any re
   }
 });
 
+test("a file that differs only in an attribute is replaced", async () => {
+  await using node = await replacingNode(`${ON_EXT4}; echo a >plain`);
+  const saved = await node.print(DATA);
+  const request = await node.repository(DATA);
+  await node.sh(setNote(`${DATA}/plain`, "newer"));
+  await node.step("replace", request);
+  assert.equal(await node.print(DATA), saved);
+});
+
 test("a restore takes over the list of files from its dry run, and only once", async () => {
   await using node = await replacingNode("mkdir data; echo saved >data/file");
   const request = await node.repository("data");

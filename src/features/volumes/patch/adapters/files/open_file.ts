@@ -49,6 +49,11 @@ export class OpenFile {
     return statusAt(this.#fd, "", this.#path)!;
   }
 
+  /** False only if the file has no extended attribute. This is faster than a look-up by name. */
+  mayHaveAttributes(): boolean {
+    return libc.flistxattr(this.#fd, null, 0n) !== 0;
+  }
+
   /** Fills `bytes`. What lies beyond the file's end reads as zeros. */
   read(bytes: Uint8Array<ArrayBuffer>, offset: number): void {
     for (let done = 0; done < bytes.length;) {

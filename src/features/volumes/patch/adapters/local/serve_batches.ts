@@ -33,7 +33,12 @@ function maybeOpen(trees: Trees, path: BytePath): Compared | undefined {
   const file = spot?.folder.readFile(spot.name);
   if (!spot || !file) return undefined;
   const status = file.status();
-  const facts = keyOfFacts(spot.folder.facts(spot.name, status));
+  const { type, mode, uid, gid, mtime } = status;
+  const facts = keyOfFacts(
+    file.mayHaveAttributes()
+      ? spot.folder.facts(spot.name, status)
+      : { type, mode, uid, gid, mtime, attributes: [] },
+  );
   return { file, size: status.size, facts, [Symbol.dispose]: () => file[Symbol.dispose]() };
 }
 
