@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { FleetError } from "@/src/base/errors.ts";
 import { stateOf } from "@/src/core/orchestrator/service_state.ts";
+import { DEFAULT_TIMEOUT_MS } from "@/src/features/stacks/records/model/stack.ts";
 import { findingsOf } from "@/src/features/stacks/verdict/deployment_findings.model.ts";
 import { lastResult } from "@/src/features/updates/safe_update/core/update_status.ts";
 import { resultText } from "@/src/features/updates/job/model/update_texts.ts";
@@ -187,6 +188,47 @@ Deno.test("a leader that begins after the timeout waits for the node to come bac
   world.lead();
   await world.pass(30);
   world.portsOf = portsOf;
+  assert.equal(await world.ended(), "updated");
+});
+
+function setNodeState(world: World, State: "ready" | "down" | "unknown") {
+  world.write((tx) => {
+    const node = tx.get("node", "node1")!;
+    tx.update("node", { ...node, Status: { ...node.Status, State } });
+  });
+}
+
+for (const phase of ["before", "after"]) {
+  Deno.test(`a node that is out beyond the timeout, ${phase} the start, undoes nothing`, async () => {
+    using world = await withShop();
+    await update(world, 2);
+    if (phase === "after") await converged(world);
+    else await world.pass(60, () => world.runs() === 2);
+    const { portsOf } = world;
+    world.portsOf = () => {
+      throw new FleetError("unavailable", "no power");
+    };
+    setNodeState(world, "unknown");
+    if (phase === "before") report(world, "shop_app", { Message: "waits to restart" });
+    await world.pass(DEFAULT_TIMEOUT_MS / 1000 + 200);
+    setNodeState(world, "ready");
+    await world.pass(30);
+    report(world, "shop_app", { Message: "" });
+    world.portsOf = portsOf;
+    assert.equal(await world.ended(), "updated");
+  });
+}
+
+Deno.test("a power cut of the only manager beyond the timeout undoes no version that starts", async () => {
+  using world = await withShop();
+  await update(world, 2);
+  await world.pass(60, () => world.runs() === 2);
+  report(world, "shop_app", { Message: "waits to restart" });
+  world.stopLeading();
+  await world.clock.advance(2 * DEFAULT_TIMEOUT_MS);
+  world.lead();
+  await world.pass(30);
+  report(world, "shop_app", { Message: "" });
   assert.equal(await world.ended(), "updated");
 });
 

@@ -8,12 +8,15 @@ import type { Deployment, Progress } from "../../records/model/stack.ts";
 import { needsOf } from "../../operations/core/verdict.ts";
 import { MAX_SENTENCE_CHARS } from "../../versions/core/keep_version.ts";
 import { causeOf } from "../deployment_findings.model.ts";
+import { awaitsLostNode, MAX_OUTAGE_MS, RETURN_MS } from "../outages.model.ts";
 import { type Assessment, assessService } from "./assess_service.ts";
 import { RECOVERED_MS } from "./service_crashes.ts";
 import { hopelessLoops } from "./crash_loops.ts";
 
 /** For this long after the verdict, a crash or a recovery still changes it. */
 const WATCH_MS = 300_000;
+/** A leader that is there at the timeout judges within this time. */
+const LATE_MS = 10_000;
 
 /**
  * Returns the deployment's record as it should be now (`next`), and the next time at which it can
@@ -21,9 +24,10 @@ const WATCH_MS = 300_000;
  */
 export function deploymentVerdict(
   view: View,
-  deployment: Deployment,
+  stored: Deployment,
   nowMs: number,
 ): { next: Deployment; wakeAtMs: number } {
+  const deployment = withTimeForOutage(view, stored, nowMs);
   const untilMs = timeMs(deployment.Until);
   if (deployment.Step === "watch" && (nowMs >= untilMs || isOutdated(view, deployment))) {
     return { next: { ...deployment, Step: "done" }, wakeAtMs: untilMs };
@@ -31,6 +35,7 @@ export function deploymentVerdict(
   const assessments = assessServices(view, deployment, nowMs);
   const deadlines = [
     untilMs,
+    ...deployment.FailsFast ? [untilMs - RETURN_MS] : [],
     ...assessments.flatMap(({ readyMs, stableMs }) => [readyMs, stableMs]),
     ...assessments.flatMap(({ changesAtMs }) => changesAtMs ?? []),
     allStableMs(assessments) + RECOVERED_MS,
@@ -39,6 +44,22 @@ export function deploymentVerdict(
     next: nextRecord(deployment, assessments, nowMs),
     wakeAtMs: Math.min(...deadlines.filter((ms) => ms > nowMs)),
   };
+}
+
+/**
+ * Keeps `RETURN_MS` or more until the timeout while a node is out. `TimeoutMs` grows too, because the
+ * deployment's beginning follows from it.
+ */
+function withTimeForOutage(view: View, deployment: Deployment, nowMs: number): Deployment {
+  const { Step, FailsFast, Until, TimeoutMs } = deployment;
+  const leftMs = timeMs(Until) - nowMs;
+  if (Step !== "judge" || !FailsFast || leftMs > RETURN_MS) return deployment;
+  // A new leader may judge before it has marked the nodes that it has yet to hear.
+  const hadNoLeader = leftMs < -LATE_MS;
+  const isOut = hadNoLeader || (awaitsLostNode(view, deployment) && TimeoutMs < MAX_OUTAGE_MS);
+  if (!isOut) return deployment;
+  const addedMs = 2 * RETURN_MS - leftMs;
+  return { ...deployment, Until: timeText(nowMs + 2 * RETURN_MS), TimeoutMs: TimeoutMs + addedMs };
 }
 
 /** Once somebody has changed a service, its tasks no longer tell about this version. */

@@ -10,6 +10,11 @@ import type { Task } from "@/src/model/tasks/task.ts";
 import { currentDeployment } from "@/src/features/stacks/versions/model/stack_lookups.ts";
 import type { Deployment } from "@/src/features/stacks/records/model/stack.ts";
 import { findingsOf } from "@/src/features/stacks/verdict/deployment_findings.model.ts";
+import {
+  awaitsLostNode,
+  MAX_OUTAGE_MS,
+  RETURN_MS,
+} from "@/src/features/stacks/verdict/outages.model.ts";
 import { type Finding, findingText } from "@/src/features/stacks/records/model/finding.ts";
 import { mayOpenEarly } from "../../job/core/early_opening.ts";
 import { shortLog } from "../../job/core/records.ts";
@@ -32,8 +37,6 @@ const STEADY_MS = 5_000;
 
 /** A definite error, such as status 500, fails the update once it has lasted this long. */
 const ERROR_MS = 15_000;
-/** A leader that begins after the timeout gives the nodes and the app this long to come back. */
-const RETURN_MS = 2 * 60_000;
 
 const RESTARTED = { Result: "failed", Why: "keeps restarting" } as const;
 
@@ -71,12 +74,16 @@ export async function verdict(run: Run): Promise<Verdict> {
   const { store, clock, stack, job, signal } = run;
   const leftMs = timeMs(job.JudgedUntil) - clock.now();
   // After the deadline, the first poll with any failure ends the trial.
-  const deadlineMs = clock.monotonic() + (leftMs > 0 ? leftMs : RETURN_MS);
+  let deadlineMs = clock.monotonic() + (leftMs > 0 ? leftMs : RETURN_MS);
+  const latestMs = deadlineMs + MAX_OUTAGE_MS;
   let trial: Trial = { passesAtMs: clock.monotonic() + TRIAL_MS };
 
   for (;; await sleep(clock, POLL_MS, signal)) {
     await maybeOpen(run);
     const deployment = currentDeployment(store, stack);
+    if (deployment && awaitsLostNode(store, deployment)) {
+      deadlineMs = Math.max(deadlineMs, Math.min(clock.monotonic() + RETURN_MS, latestMs));
+    }
     if (deployment?.Result === "deploying") {
       // The tasks have run for `STEADY_MS` when the deployment converges, so only the rest remains.
       trial = postponed(trial, clock.monotonic() + (TRIAL_MS - STEADY_MS));
