@@ -70,6 +70,7 @@ const LIMITS: readonly (readonly [code: string, words: string])[] = [
   ["FREE_PORTS = { first: 30_000, last: 32_767 }", "30000 to 32767"],
   ["CLOSED_GRACE_MS = 2_000", "2 s after the connection broke"],
   ["AGENT_GRACE_MS = 45_000", "stay for 45 s"],
+  ["KILLED_GRACE_MS = 15_000", "stay for 15 s"],
   ["RESTART_GRACE_MS = 90_000", "stay for 90 s"],
   ["ASK_AFTER_LEADER_CHANGE_MS = 10_000", "elsewhere after 12 s"],
   ["BACKOFF_LIMIT_MS = 5 * 60_000", "up to 5 minutes"],

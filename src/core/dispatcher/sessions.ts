@@ -19,12 +19,15 @@ const PERIODS_AFTER_LEADER_CHANGE = 6;
  */
 export const CLOSED_GRACE_MS = 2_000;
 /**
- * How long an agent may take to reconnect while its machine still answers probes. The node's
- * containers keep running, so there is no hurry. The machine's init system waits some seconds
- * before it restarts the agent. On a busy machine, the agent can take much longer than that to
- * start.
+ * How long an agent may take to reconnect while its machine still answers probes, if it has said
+ * that the containers keep running, or if this leader has never heard it.
  */
-export const AGENT_GRACE_MS = 45_000;
+const AGENT_GRACE_MS = 45_000;
+/**
+ * The same for an agent that has ended without such a word. Its containers may have died with it,
+ * and the machine's init system restarts a crashed agent within seconds.
+ */
+export const KILLED_GRACE_MS = 15_000;
 const AGENT_LOST = "the agent does not answer, its machine does: waiting for the agent";
 /**
  * After a change of leader, the new leader waits this long for agents to reconnect. It then probes
@@ -74,6 +77,8 @@ interface Session {
   restarting?: true;
   /** The agent announced that the node will run no tasks until its next session. */
   away?: true;
+  /** The agent announced that its containers keep running after this session. */
+  leavesContainers?: true;
 }
 
 interface Waiting {
@@ -88,6 +93,8 @@ interface Waiting {
   readonly settled?: true;
   /** The agent announced that the node will run no tasks. */
   readonly away?: true;
+  /** The session closed without a word about the containers. */
+  readonly isWordless?: true;
   /** Set when this manager starts probing whether the node's machine is still up. */
   machine?: {
     /** Monotonic time after which answered probes no longer extend the grace period. */
@@ -242,6 +249,12 @@ export class Sessions {
     if (session?.id === sessionId) session.away = true;
   }
 
+  /** Records that the session is about to end, and that the node's containers keep running. */
+  leavesContainers(nodeId: string, sessionId: string): void {
+    const session = this.#sessions.get(nodeId);
+    if (session?.id === sessionId) session.leavesContainers = true;
+  }
+
   /**
    * Prepares to probe the machine of a node whose agent is disconnected. A probe checks whether the
    * machine itself is still up. Returns false if no probe is needed. The caller passes each probe's
@@ -250,7 +263,7 @@ export class Sessions {
   askMachine(nodeId: string, now: Now): boolean {
     const waiting = this.#waiting.get(nodeId);
     if (!waiting || waiting.settled) return false;
-    const untilMs = now.monotonicMs + AGENT_GRACE_MS;
+    const untilMs = now.monotonicMs + (waiting.isWordless ? KILLED_GRACE_MS : AGENT_GRACE_MS);
     const knownMs = now.monotonicMs + CLOSED_GRACE_MS;
     waiting.machine ??= { untilMs, knownMs, answers: false, silence: 0 };
     waiting.deadlineMs = Math.min(waiting.deadlineMs, knownMs);
@@ -288,6 +301,7 @@ export class Sessions {
       message: `heartbeat failure: ${why} and did not come back`,
       ...(session.restarting || session.away ? { settled: true as const } : {}),
       ...(session.away ? { away: true as const } : {}),
+      ...(session.leavesContainers ? {} : { isWordless: true as const }),
     });
     return true;
   }

@@ -3,9 +3,9 @@ import type { Node } from "../../model/nodes/node.ts";
 import type { Change, View } from "../../model/view.ts";
 import type { Task } from "../../model/tasks/task.ts";
 import {
-  AGENT_GRACE_MS,
   ASK_AFTER_LEADER_CHANGE_MS,
   CLOSED_GRACE_MS,
+  KILLED_GRACE_MS,
   type Now,
   ORPHAN_AFTER_MS,
   RESTART_GRACE_MS,
@@ -96,11 +96,12 @@ Deno.test("after its connection closed, a node may come back before it is down",
   assert.equal(state.state("b"), "down");
 });
 
-Deno.test("a lost agent may take longer to come back while its machine answers", () => {
+Deno.test("a lost agent has more time while its machine answers, and most if it has left in order", () => {
   const state = new State("a", "b");
   const sessions = new Sessions();
   for (const id of ["a", "b"]) {
     state.open(sessions, id, `s${id}`, at(0));
+    sessions.leavesContainers(id, `s${id}`);
     sessions.closed(id, `s${id}`, at(1_000));
     assert.equal(sessions.askMachine(id, at(1_000)), true);
   }
@@ -116,10 +117,10 @@ Deno.test("a lost agent may take longer to come back while its machine answers",
   assert.equal(state.state("b"), "down");
   state.open(sessions, "a", "s2", at(40_000));
   assert.equal(state.state("a"), "ready");
-  // The session ends again, but this time the agent does not come back.
+  // The session ends again, but this time without a word, and the agent does not come back.
   sessions.closed("a", "s2", at(60_000));
   sessions.askMachine("a", at(60_000));
-  const end = 60_000 + AGENT_GRACE_MS;
+  const end = 60_000 + KILLED_GRACE_MS;
   for (let ms = 60_000; ms < end; ms += 500) {
     sessions.machineSaid("a", true, at(ms));
     state.expire(sessions, at(ms));

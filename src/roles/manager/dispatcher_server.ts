@@ -1,5 +1,6 @@
 import { parseHostPort } from "../../base/addresses.ts";
 import { FleetError, kindOf, messageOf } from "../../base/errors.ts";
+import { ENGINE_GONE } from "../../base/fault_kinds.ts";
 import type { Group } from "../../base/group.ts";
 import { newId } from "../../base/ids.ts";
 import type { Meter } from "../../base/meter.ts";
@@ -172,9 +173,12 @@ export class DispatcherServer implements LeaderWork {
       session.end("the session is over");
       this.#held.delete(session);
       if (this.#connected.get(nodeId) === session) this.#connected.delete(nodeId);
+      const node = this.#options.store.get("node", nodeId);
+      // An agent whose containers have ended with the engine also says `away`, which counts first.
+      const hasLostEngine = ENGINE_GONE.some((kind) => kind in (node?.Description?.Faults ?? {}));
+      if (hasLostEngine) this.#sessions.leavesContainers(nodeId, session.id);
       if (this.#sessions.closed(nodeId, session.id, this.#now())) {
         this.#deadlines.wake();
-        const node = this.#options.store.get("node", nodeId);
         if (node) this.#group?.go("lost agent", (signal) => this.#lost.ask(node, addr, signal));
       }
     }
@@ -263,6 +267,7 @@ export class DispatcherServer implements LeaderWork {
         return;
       case "stopping":
         if (this.#connected.get(session.nodeId) !== session) return;
+        if (message.stop === "agent") this.#sessions.leavesContainers(session.nodeId, session.id);
         await this.#recordStop(session.nodeId, message.stop);
         session.answerStop(answerToStop(store, session.nodeId));
         return;

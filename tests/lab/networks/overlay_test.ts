@@ -421,7 +421,8 @@ Deno.test("overlay networks connect containers of several hosts", async (t) => {
       async () => {
         const before = await kernelState(lab, "h3");
         const [vip] = names(await insideMust(lab, "client", "h3", "getent hosts web"));
-        await lab.host("h3").stop("agent", "SIGKILL");
+        // A killed agent would lose its tasks after 15 s, which a busy machine needs for this step.
+        await lab.host("h3").stop("agent");
         // Only name resolution needs the agent. Addresses and load balancing work without it.
         await insideMust(lab, "client", "h3", `curl -sS -m 5 http://${vip}/`);
         const oldTable = async (verb: string) =>
