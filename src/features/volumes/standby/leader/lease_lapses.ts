@@ -2,6 +2,7 @@
  * Proves that a node which is down has stopped writing, before a copy replaces its data. Witnesses
  * can renew its lease without the leader, so the leader asks them too.
  */
+import { sleep } from "@/src/base/clock.ts";
 import { copiedSets } from "@/src/core/data/failover/copied_sets.ts";
 import { unrenewedMs } from "@/src/core/data/failover/lease.ts";
 import { addressOf } from "@/src/core/data/failover/witnesses.ts";
@@ -16,6 +17,9 @@ import type { MachineAnswers } from "@/src/roles/manager/lost_agents.ts";
 import type { VolumeWork } from "../../jobs/volume_work.leader.ts";
 import { tunnelAddressOf } from "@/src/model/networks/tunnel_plan.ts";
 import { probeAt, probeOf } from "@/src/model/networks/machine_probe.ts";
+
+/** A probe of a silent machine takes this long. The last one runs in the last moments of the lease. */
+const PROBE_MS = 1_200;
 
 /** Finds out for how long the leases of the nodes that are down have not been renewed. */
 export class Lapses {
@@ -40,7 +44,7 @@ export class Lapses {
     if (node?.Lease) this.#silentSince.set(keyOf(node), clock.monotonic());
   }
 
-  /** The time until the next lease of a node that is down can be over; `Infinity` if none can. */
+  /** The time until a measurement can next find a lease over; `Infinity` if none can. */
   untilNextLapseMs(): number {
     const { store, clock } = this.#work.options;
     const times = [...shortestLeases(store)].flatMap(([nodeId, leaseMs]) => {
@@ -49,7 +53,7 @@ export class Lapses {
       if (node.Status.State !== "down" || sinceMs === undefined) return [];
       return sinceMs + leaseMs - clock.monotonic();
     });
-    return Math.min(...times.filter((ms) => ms > 0));
+    return Math.max(0, Math.min(...times.filter((ms) => ms > 0)) - PROBE_MS);
   }
 
   /** Returns the lapses by node id. Calls must not overlap. */
@@ -73,10 +77,14 @@ export class Lapses {
   /** Either address counts, because the tunnel can fail on a machine that still writes. */
   async #machineResponds(node: Node, signal: AbortSignal): Promise<boolean> {
     const inTunnel = tunnelAddressOf(node);
-    for (const probe of [probeOf(node, addressOf(node)), inTunnel && probeAt(inTunnel)]) {
-      if (probe && await this.#machineAnswers?.(probe, signal)) return true;
-    }
-    return false;
+    const probes = [probeOf(node, addressOf(node)), ...inTunnel ? [probeAt(inTunnel)] : []];
+    const answers = await Promise.all(probes.map((probe) => this.#machineAnswers?.(probe, signal)));
+    return answers.includes(true);
+  }
+
+  #silentMs(node: Node): number {
+    const nowMs = this.#work.options.clock.monotonic();
+    return nowMs - (this.#silentSince.get(keyOf(node)) ?? nowMs);
   }
 
   /** Undefined while the machine responds, or has been silent for less time than its lease lasts. */
@@ -88,8 +96,11 @@ export class Lapses {
       await this.#recordDoubt(node, "agent");
       return undefined;
     }
+    const leftMs = () => leaseMs - this.#silentMs(node);
+    // A timer can fire a moment early.
+    while (leftMs() > 0 && leftMs() <= PROBE_MS) await sleep(clock, Math.ceil(leftMs()), signal);
     const beganMs = clock.monotonic();
-    const silentMs = beganMs - (this.#silentSince.get(keyOf(node)) ?? beganMs);
+    const silentMs = this.#silentMs(node);
     if (silentMs < leaseMs) {
       await this.#recordDoubt(node, undefined);
       return undefined;

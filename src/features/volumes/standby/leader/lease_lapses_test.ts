@@ -37,7 +37,15 @@ Deno.test("a lease lapses from its node's last heartbeat", async () => {
   lapses.noteSign("1");
   assert.equal(await measureAfter(4_000), undefined);
   lapses.noteSign("1");
-  assert.equal(await measureAfter(TakeOverMs - 1), undefined);
-  assert.equal(lapses.untilNextLapseMs(), 1);
-  assert.equal(await measureAfter(1), TakeOverMs);
+  assert.equal(await measureAfter(TakeOverMs - 2_000), undefined);
+  // The last measurement begins early, because of its probe, and ends with the lease.
+  assert.equal(lapses.untilNextLapseMs(), 800);
+  await clock.advance(800);
+  let unrenewedMs: number | undefined;
+  const measured = measureAfter(0).then((ms) => unrenewedMs = ms);
+  await clock.advance(0);
+  await clock.advance(1_199);
+  assert.equal(unrenewedMs, undefined);
+  await clock.advance(1);
+  assert.equal(await measured, TakeOverMs);
 });
