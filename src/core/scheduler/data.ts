@@ -16,9 +16,11 @@ import { awaitsNodeReports } from "../data/location/nodes_to_ask.ts";
 import {
   explainVolumesApart,
   waitsForData,
+  waitsForLostPart,
   waitsForSibling,
   waitsForWork,
 } from "../data/waits/reasons.ts";
+import { lostPartBeside } from "../data/failover/lost_parts.ts";
 import { volumeOffLimits } from "../data/jobs/switching.ts";
 import { dataOf, neededNames, staysWithData, type TaskData } from "../data/location/task_data.ts";
 import { unheardNodes, waitsForUnheard } from "../data/waits/unheard_nodes.ts";
@@ -66,6 +68,8 @@ function busyData(view: View, task: Task): Wait | undefined {
   const volumes = dataNames(task).flatMap((name) => view.get("volume", name) ?? []);
   const busy = volumeOffLimits(view, task) ?? restoredNext(volumes);
   if (busy) return waitsForWork(view, busy);
+  const lostPart = lostPartBeside(view, task);
+  if (lostPart !== undefined) return waitsForLostPart(lostPart);
   const awaited = waitsForRecovery(view, task, volumes);
   if (awaited) return awaited;
   const gone = volumes.find(isOnlyCopied);

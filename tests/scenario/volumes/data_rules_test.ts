@@ -288,7 +288,7 @@ Deno.test("other data that no node vouches for needs consent, and does not conti
   assert.deepEqual(cluster.store.get("volume", "data")!.Copies!.map(({ From }) => From), ["n2"]);
 });
 
-Deno.test("a copy covers all data of a task, and replaces none that is still there", async () => {
+Deno.test("a copy covers all data of a task, and replaces all of it if a volume is gone", async () => {
   const cluster = await withDatabase("stay", ["data", "cache", "/srv/wal"]);
   cluster.perform("volume.update", { name: "data", plan: { Count: 2 } });
   const [due] = dueCopies(cluster.store, cluster.nowMs);
@@ -300,7 +300,8 @@ Deno.test("a copy covers all data of a task, and replaces none that is still the
   cluster.scale("db", 1);
   await cluster.run();
   assert.match(cluster.places("db")[0]!, /start empty: fleet volume reset cache$/);
-  assert.deepEqual(dueFailovers(cluster.store, cluster.nowMs), []);
+  const failovers = dueFailovers(cluster.store, cluster.nowMs);
+  assert.deepEqual(failovers.map(({ set }) => set.names), [due.names]);
 });
 
 Deno.test("the volumes of a stopped service move together", async () => {

@@ -20,6 +20,7 @@ import {
 import { placeOn } from "../location/places.ts";
 import { hasEveryWrite, stopAfterCopy } from "./last_copies.ts";
 import { MIN_FAILOVER_MS } from "./lease.ts";
+import { lostPartOf } from "./lost_parts.ts";
 import { hasLeft, hasShutDown, hasStopped } from "./stopped_writers.ts";
 import { fitOfTasks } from "../../scheduler/fit.ts";
 import { usersOn } from "../location/node_tasks.ts";
@@ -193,21 +194,18 @@ export function busyVolume(view: View, set: CopiedSet): Volume | undefined {
 
 /** Whether the data is gone, or its node was removed, or is down and has stopped its tasks. */
 export function isLostForGood(view: View, set: CopiedSet, nowMs: number, lapse?: Lapse): boolean {
-  const volumes = set.names.map((name) => view.get("volume", name)!);
   if (busyVolume(view, set) || droppedFolders(view, set.names, set.from).length > 0) return false;
   const node = view.get("node", set.from);
   if (!node) {
     // The node was removed. Its machine can still bring the data back as a node of the same name.
-    const formerName = placeOn(volumes[0], set.from)?.NodeName ?? "";
+    const formerName = placeOn(view.get("volume", set.names[0]!), set.from)?.NodeName ?? "";
     return !hasJustRejoined(view, formerName, nowMs);
   }
+  if (node.Status.State !== "down") {
+    return lostPartOf(view, set) !== undefined && !isStillInUse(view, set);
+  }
   // 0 turns the automatic failover off.
-  if (set.plan.TakeOverMs === 0) return false;
-  if (node.Status.State === "down") return isDownLongEnough(view, set, { node, nowMs, lapse });
-  if (node.Status.State !== "ready") return false;
-  // If only a part of the data is missing, the copy would replace the rest with older data.
-  const isAllMissing = volumes.every((volume) => hasVanished(volume, set.from));
-  return isAllMissing && !isStillInUse(view, set);
+  return set.plan.TakeOverMs !== 0 && isDownLongEnough(view, set, { node, nowMs, lapse });
 }
 
 const isStillInUse = (view: View, { names, from }: CopiedSet): boolean =>
@@ -230,17 +228,6 @@ function isDownLongEnough(
   if (!hasLeft(node)) return hasStopped(view, set, lapse);
   // A node that has left the cluster removes its tasks by itself, so no lapse is needed.
   return nowMs - timeMs(node.DownSince) >= Math.max(set.plan.TakeOverMs, MIN_FAILOVER_MS);
-}
-
-/** Whether a volume is missing on a ready node in a way that needs no person's judgement. */
-function hasVanished(volume: Volume, nodeId: string): boolean {
-  const place = placeOn(volume, nodeId);
-  if (!place?.GoneAt) return false;
-  if (place.DiskFailed) return true;
-  // A missing folder may be on a disk that is not mounted yet.
-  if (volume.ID.startsWith("/")) return false;
-  // A person may have put other data there on purpose.
-  return !place.Other;
 }
 
 /**

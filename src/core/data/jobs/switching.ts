@@ -6,6 +6,7 @@ import { slotName, type Task } from "../../../model/tasks/task.ts";
 import { dataNames, isFolder } from "../../../model/data/task_data.ts";
 import type { View } from "../../../model/view.ts";
 import type { Volume } from "../../../model/data/volume.ts";
+import { lostPartBeside } from "../failover/lost_parts.ts";
 import { isStopped } from "./backup_state.ts";
 import { placeOfSlot, placeOn } from "../location/places.ts";
 import { foldersReadInPart } from "../location/project_folders.ts";
@@ -59,9 +60,10 @@ function isFailingOver(view: View, volume: Volume, task: Task): boolean {
   return isThere && placeOn(volume, nodeId)?.Adopting === true;
 }
 
-/** Whether a task on a node must stop, because its data is off limits or is elsewhere now. */
+/** Whether a task on a node must stop, because its data is off limits, incomplete or elsewhere now. */
 export function mustLeaveData(view: View, task: Task): boolean {
   if (volumeOffLimits(view, task) !== undefined) return true;
+  if (lostPartBeside(view, task) !== undefined) return true;
   // Only a folder whose node the task merely prefers does not "count".
   return dataOf(view, task).some(({ name, counts }) => {
     const volume = view.get("volume", name);

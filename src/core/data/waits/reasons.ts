@@ -86,6 +86,12 @@ export function waitsForWork(view: View, volume: Volume): Wait {
   return { Kind: "data-busy", Problem };
 }
 
+/** Explains why a task waits whose own data is intact. The users of the lost data have the advice. */
+export const waitsForLostPart = (name: string): Wait => ({
+  Kind: "data-busy",
+  Problem: `waits, because ${dataTitle(name)} is lost, and its own data fails over with it`,
+});
+
 /** A failover cannot put its copy in place while a container outside fleet uses the data there. */
 function waitsForStranger(view: View, { ID, Places, Copies }: Volume): Wait | undefined {
   const target = Places.find(({ Adopting }) => Adopting);

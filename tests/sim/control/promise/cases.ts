@@ -47,8 +47,12 @@ export const CASES: Readonly<Record<string, Partial<PromiseOptions>>> = {
   "an app whose only volume is gone after a boot fails over at once": {
     events: ["boot without a volume"],
   },
-  "an app with an intact folder waits for its lost volume, and loses nothing": {
+  "an app whose volume is gone fails over with its intact folder": {
     apps: [{ ...SHOP, data: "both" }],
+    events: ["boot without a volume"],
+  },
+  "a service with an intact folder stops before the copy of its app takes over": {
+    apps: [{ ...SHOP, data: "both", isWebIndependent: true }],
     events: ["boot without a volume"],
   },
   "two standbys do not count on the same memory": {

@@ -292,23 +292,18 @@ async function bootWithoutDisk(person: Person): Promise<void> {
   machine.mountDockerDisk();
 }
 
-/** The copy replaces the lost volume at once, unless it would also replace a folder that is intact. */
+/** The copy replaces all data of the app at once. */
 async function bootWithoutVolume({ world }: Person): Promise<void> {
   const app = world.options.apps[0]!;
   const machine = world.machines[app.home]!;
-  const hasFolder = app.data === "both";
-  if (!hasFolder) allowUsualLoss(world, app);
+  allowUsualLoss(world, app);
   await world.passWhile(machine.losePower());
   await world.pass(20_000);
-  const volume = machine.disk.dirs.get(`${app.name}_data`)!;
-  machine.disk.dirs.delete(volume.name);
+  machine.disk.dirs.delete(`${app.name}_data`);
   machine.boot();
-  await world.pass(hasFolder ? A_WHILE_MS : 20_000);
-  world.expect(
-    isRunning(world, app) !== hasFolder,
-    `${app.name} runs on ${machinesOf(world, app)}`,
-  );
-  if (hasFolder) machine.disk.dirs.set(volume.name, volume);
+  await world.pass(20_000);
+  const runs = machinesOf(world, app, machine).length > 0 && machine.disk.programs.size === 0;
+  world.expect(runs, `${app.name} runs on [${machinesOf(world, app)}]`);
 }
 
 /** The old data is the last copy, so it expires only after the new machine is back. */

@@ -6,6 +6,8 @@ export interface AppOptions {
   /** The index of the machine on which it is deployed. */
   readonly home: number;
   readonly data: "none" | "volume" | "folder" | "both";
+  /** Set if `web` starts without `db`. */
+  readonly isWebIndependent?: true;
   /** The memory that it reserves. A machine has 8 GiB. */
   readonly gibibytes: number;
   readonly standby: { readonly EveryMs?: number; readonly TakeOverMs?: number } | undefined;

@@ -137,7 +137,10 @@ export class Person {
 
 export const servicesOf = ({ name }: AppOptions): string[] => [`${name}_db`, `${name}_web`];
 
-function composeFile({ name, data, gibibytes }: AppOptions, image: string): string {
+function composeFile(
+  { name, data, gibibytes, isWebIndependent }: AppOptions,
+  image: string,
+): string {
   const volume = data === "volume" || data === "both" ? ["data:/data"] : [];
   const folder = data === "folder" || data === "both" ? [`/srv/${name}/files:/files`] : [];
   const deploy = { resources: { reservations: { memory: `${gibibytes}g` } } };
@@ -150,7 +153,12 @@ function composeFile({ name, data, gibibytes }: AppOptions, image: string): stri
         volumes: data === "folder" ? folder : volume,
         ...(gibibytes > 0 && { deploy }),
       },
-      web: { image, restart: "always", depends_on: ["db"], volumes: data === "both" ? folder : [] },
+      web: {
+        image,
+        restart: "always",
+        depends_on: isWebIndependent ? [] : ["db"],
+        volumes: data === "both" ? folder : [],
+      },
     },
     volumes: volume.length > 0 ? { data: {} } : {},
   });

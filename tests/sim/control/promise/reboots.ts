@@ -50,6 +50,8 @@ export async function rebootAndPowerCut(person: Person): Promise<void> {
   allowUsualLoss(world, world.options.apps[0]!);
   await world.passWhile(world.machine(placeOfApp(world)).losePower());
   await world.pass(2 * 60_000);
+  const told = (await person.problems()).find(({ Failover }) => Failover)?.Sentence ?? "";
+  world.expect(told.includes("later changes are lost"), `the loss is not told: ${told}`);
   await expectToStayAway(person, home, /since a failover.*fleet stack move/);
 }
 

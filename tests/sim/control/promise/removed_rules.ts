@@ -6,13 +6,14 @@ interface RemovedRule extends Patch {
 }
 
 const FAILOVERS = "src/core/data/failover/failovers.ts";
+const LOST_PARTS = "src/core/data/failover/lost_parts.ts";
 const SLOW_BOOTS = "src/roles/manager/slow_boots.ts";
 const RULED_OUT = 'isRuledOut() ? "ruled-out" : "over"';
 
 export const REMOVED_RULES: Readonly<Record<string, RemovedRule>> = {
   "a dead data disk fails over": {
-    file: FAILOVERS,
-    replace: ["if (place.DiskFailed) return true;", ""],
+    file: LOST_PARTS,
+    replace: ["if (!place?.GoneAt) return", "if (!place?.GoneAt || place.DiskFailed) return"],
     failure: /^it is late: shop, if h1 dies: runs on h2/,
   },
   "an app that has cleared its cache fails over": {
@@ -26,11 +27,8 @@ export const REMOVED_RULES: Readonly<Record<string, RemovedRule>> = {
     failure: /^it is late: shop, if h1 dies: runs on h2/,
   },
   "a boot without Docker's disk obeys --failover 0": {
-    file: FAILOVERS,
-    replace: [
-      "set.plan.TakeOverMs === 0",
-      'set.plan.TakeOverMs === 0 && node.Status.State === "down"',
-    ],
+    file: LOST_PARTS,
+    replace: ["plan.TakeOverMs === 0 || ", ""],
     failure: /^shop_db.* loses \d+ ms of writes to shop_data, not 0 ms$/,
   },
   "two standbys do not count on the same memory": {

@@ -2,6 +2,7 @@
 import { shellWord } from "@/src/base/shell_words.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
+import { isLeft } from "@/src/core/data/location/places.ts";
 import { STACK_LABEL } from "@/src/core/data/location/task_data.ts";
 import { dataFlaw } from "@/src/core/data/waits/data_flaws.ts";
 import { homecomingText, homeStateOf } from "@/src/core/scheduler/homecoming.ts";
@@ -32,9 +33,11 @@ interface RecentFailover {
 /** By the names of the apps that run on the copy of a recent failover. */
 export function recentFailovers(view: View, nowMs: number): Map<string, RecentFailover> {
   const byApp = new Map<string, RecentFailover>();
-  for (const { ID: name, Places } of view.all("volume")) {
-    for (const { NodeID: nodeId, FromCopy } of Places) {
-      if (!FromCopy || FromCopy.IsSeen) continue;
+  for (const volume of view.all("volume")) {
+    const name = volume.ID;
+    for (const { NodeID: nodeId, FromCopy } of volume.Places) {
+      // A later failover has left this data behind, with the tasks that its lost node last reported.
+      if (!FromCopy || FromCopy.IsSeen || isLeft(volume, nodeId)) continue;
       if (nowMs - timeMs(FromCopy.LostAt ?? FromCopy.At) > COPY_WARNING_MS) continue;
       for (const task of tasksWith(view, nodeId, name)) {
         const flaw = dataFlaw(view, task);

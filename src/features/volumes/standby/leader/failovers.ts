@@ -6,11 +6,14 @@ import { untilBeat } from "@/src/base/clock.ts";
 import { messageOf } from "@/src/base/errors.ts";
 import type { Random } from "@/src/base/random.ts";
 import { dueFailovers, endedLosses, type Failover } from "@/src/core/data/failover/failovers.ts";
+import { placeOn } from "@/src/core/data/location/places.ts";
+import { isReady } from "@/src/core/data/location/reach.ts";
 import type { Lapse } from "@/src/model/data/lease.ts";
 import type { Applied } from "@/src/model/view.ts";
 import type { MachineAnswers } from "@/src/roles/manager/lost_agents.ts";
 import { checkCopies } from "./check_copies.ts";
 import { Lapses } from "./lease_lapses.ts";
+import { hasWriter } from "./stopped_data.ts";
 import { Leases } from "./leases.ts";
 import type { VolumeWork } from "../../jobs/volume_work.leader.ts";
 import { noteStuckFailover, runAdoptions } from "./adopt_copies.ts";
@@ -129,6 +132,7 @@ export class Failovers {
   ): Promise<void> {
     const { store, clock, perform } = this.#work.options;
     await checkCopies(this.#work, { nodeId, names, examines: false }, signal);
+    if (await this.#mayStillWrite(from, names, signal)) return;
     const lapses = new Map(lapse ? [[from, lapse]] : []);
     const name = names[0]!;
     const isStillDue = dueFailovers(store, clock.now(), lapses)
@@ -136,6 +140,18 @@ export class Failovers {
     if (isStillDue) {
       await perform("volume.take-over", { name, nodeId, isDue: true, ...(lapse && { lapse }) });
     }
+  }
+
+  /** The store counts a task as ended while its container may still stop, so a ready node is asked. */
+  async #mayStillWrite(
+    nodeId: string,
+    names: readonly string[],
+    signal: AbortSignal,
+  ): Promise<boolean> {
+    const { store } = this.#work.options;
+    const intact = names.filter((name) => !placeOn(store.get("volume", name), nodeId)?.GoneAt);
+    if (!isReady(store, nodeId) || intact.length === 0) return false;
+    return await hasWriter(this.#work, nodeId, intact, signal);
   }
 
   #runUnlessBusy(key: string, act: () => Promise<unknown>): void {

@@ -34,7 +34,8 @@ export async function stoppedData(
   }
 }
 
-async function hasWriter(
+/** Asks the node whether a container of a task can still write to the data. */
+export async function hasWriter(
   { options }: VolumeWork,
   nodeId: string,
   names: readonly string[],
