@@ -14,6 +14,10 @@ const seconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`;
 
 /** Strikes the shop's machine. @returns the table's row */
 async function measure(lab: HomeLab, kind: EventKind): Promise<string[]> {
+  await lab.until("no return is due", async () => {
+    const { Home } = await lab.app("shop");
+    return Home?.Kind !== "away" || Home.Return === "after-failover";
+  });
   await lab.untilProtected();
   await lab.untilCopyHasAge(COPY_AGE_MS);
   const machine = (await lab.app("shop")).Machines[0]!;

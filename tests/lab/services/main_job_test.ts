@@ -184,8 +184,8 @@ Deno.test("a service is kept running on three hosts", async (t) => {
       await lab.converged("web", 6);
       lab.host("h3").signal("agent", "SIGKILL");
       await lab.host("h3").killEngine();
-      // Disconnect the host, too. As long as the host's kernel responds, the managers wait for the
-      // agent to return and do not replace the host's tasks.
+      // Disconnect the host, too. As long as the host's kernel responds, the managers wait 15 s for
+      // the agent to return.
       await lab.host("h3").link("down");
       // Only check that the tasks are replaced; the benchmark measures how long it takes.
       await lab.converged("web", 6);
