@@ -8,6 +8,7 @@ import { exitOf, KILLED, reportedFacts } from "./container_facts.ts";
 import type { ContainerHooks } from "./container_hooks.ts";
 import { stopQuietly } from "./container_stop.ts";
 import { unhealthySentence } from "./container_text.ts";
+import { passesEarly } from "./early_check.ts";
 import { endedBy, engineBegan } from "./ending.ts";
 import { hasEnded, healthOf, type Inspection } from "./inspection.ts";
 import { hasRefusedStart } from "./start_bar.ts";
@@ -29,6 +30,8 @@ export class ContainerWait {
   readonly #hooks: ContainerHooks;
   /** When the engine began, which holds until its stream of events breaks. */
   #engine: { readonly breaks: number; readonly beganMs: number | undefined } | undefined;
+  /** The `StartedAt` of the run that has passed an early health check. */
+  #passedRun: string | undefined;
 
   constructor(container: TaskContainer, hooks: ContainerHooks) {
     this.#container = container;
@@ -75,6 +78,8 @@ export class ContainerWait {
     let last: Inspection | undefined;
     let told: string | undefined;
     let sick: string | undefined;
+    let checks = new AbortController();
+    using _ = { [Symbol.dispose]: () => checks.abort() };
     await this.#container.until(signal, async (now) => {
       last = now;
       if (!now || hasEnded(now)) return true;
@@ -82,7 +87,12 @@ export class ContainerWait {
       if (isUnchecked && holdsStops(this.#container.task)) return true;
       const facts = this.#factsOf(now);
       const news = `${now.State.StartedAt} ${facts.health?.state}`;
-      if (news !== told) runs?.(facts);
+      if (news !== told) {
+        runs?.(facts);
+        checks.abort();
+        checks = new AbortController();
+        if (facts.health?.state === "starting") this.#maybeCheckEarly(now, checks.signal, runs);
+      }
       told = news;
       if (
         keepsUnhealthy(this.#container.task.Spec.ContainerSpec) || healthOf(now) !== "unhealthy"
@@ -116,6 +126,21 @@ export class ContainerWait {
     };
   }
 
+  /** Reports the container as healthy if its check passes before the engine has run it. */
+  #maybeCheckEarly(
+    container: Inspection,
+    signal: AbortSignal,
+    runs?: (facts: TaskFacts) => void,
+  ): void {
+    const { task, parts: { engine } } = this.#container;
+    if (!task.ChecksEarly) return;
+    void passesEarly(engine, container, signal).then((hasPassed) => {
+      if (!hasPassed) return;
+      this.#passedRun = container.State.StartedAt;
+      runs?.(this.#factsOf(container));
+    });
+  }
+
   async facts(): Promise<TaskFacts> {
     const signal = AbortSignal.timeout(FACTS_TIMEOUT_MS);
     const container = await this.#container.inspect(signal);
@@ -139,6 +164,9 @@ export class ContainerWait {
   }
 
   #factsOf(container: Inspection): TaskFacts {
-    return reportedFacts(this.#container.task, container, this.#hooks);
+    const facts = reportedFacts(this.#container.task, container, this.#hooks);
+    const { health, ...healthy } = facts;
+    const hasPassed = !!this.#passedRun && this.#passedRun === container.State.StartedAt;
+    return health?.state === "starting" && hasPassed ? healthy : facts;
   }
 }

@@ -13,6 +13,7 @@ export interface Inspection {
     readonly Cmd?: readonly string[] | null;
     readonly Labels?: Readonly<Record<string, string>> | null;
     readonly Tty?: boolean;
+    readonly Shell?: readonly string[] | null;
     /** A name or a number, such as `SIGTERM`; absent for the engine's default. */
     readonly StopSignal?: string;
     readonly Healthcheck?:

@@ -4,6 +4,7 @@ import { attachmentsOf, ingressOf } from "../../model/tasks/attachments.ts";
 import type { Service } from "../../model/services/service.ts";
 import type { Task, TaskStatus } from "../../model/tasks/task.ts";
 import { clusterOf, type View } from "../../model/view.ts";
+import { checksEarly } from "./early_checks.ts";
 import type { Situation } from "./outcome.ts";
 import { isOfVersion } from "./restart.ts";
 import type { Network } from "../../model/networks/network.ts";
@@ -43,6 +44,7 @@ export function newTask(
   const attachments = attachmentsOf(view, service);
   const Originals = originalsOfNextTask(service);
   const StoredEdits = editsOfNextTask(service);
+  const before = view.get("task", more.Replaces ?? "");
   const now = timeText(nowMs);
   return {
     ID: situation.newId(),
@@ -64,6 +66,7 @@ export function newTask(
     ...(logDriver ? { LogDriver: logDriver } : {}),
     ...(attachments.length > 0 ? { NetworksAttachments: attachments } : {}),
     ...(isPlain(service.Spec) ? { Plain: true } : {}),
+    ...(checksEarly(view, service, before) ? { ChecksEarly: true } : {}),
     ...(isTraced(situation, service, more) ? { Trace: service.Trace } : {}),
     ...more,
   };

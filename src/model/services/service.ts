@@ -154,6 +154,8 @@ export const Service = obj({
    * - `stopped`: its tasks are stopped too.
    */
   Hold: opt(oneOf(["fixed", "closed", "stopped"])),
+  /** Internal: set beside the hold `closed` if the update changes no program of the stack. */
+  KeepsProgram: opt(bool),
   /**
    * Internal: a restart and a forced update both raise `ForceUpdate`, but under Compose's rules a
    * restart keeps the container. Every rise since `ForceUpdate` had this value was only a restart.

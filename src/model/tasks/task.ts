@@ -255,6 +255,8 @@ export const Task = obj({
   AwaitsContainer: opt(bool),
   /** Internal: another replica has run the `pre_start` steps that lack `per_replica`. */
   SkipsSteps: opt(bool),
+  /** Internal: the node runs the health check ahead of the engine; see `early_checks.ts`. */
+  ChecksEarly: opt(bool),
   /** Set if the container is only created, and not started. The task then ends. */
   CreateOnly: opt(bool),
   /** Internal: the container is the one that Compose would make; see `plain.ts`. */

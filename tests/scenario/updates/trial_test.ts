@@ -296,6 +296,18 @@ Deno.test("a new variable closes the app only until its health check passes", as
   assert(world.data.rows < world.acknowledged);
 });
 
+Deno.test("only an update that keeps the program has its health checked early", async () => {
+  for (const pushed of [1, 2]) {
+    using world = await withShop(withMode("a"));
+    world.push(pushed);
+    await world.deploy(withMode("b"), { Safe: true });
+    assert.equal(await world.ended(), "updated");
+    const tasks = [...world.store.all("task")].filter(({ Status }) => Status.State === "running");
+    assert.deepEqual(tasks.map(({ ChecksEarly }) => !!ChecksEarly), [pushed === 1, pushed === 1]);
+    assert([...world.store.all("service")].every(({ KeepsProgram }) => !KeepsProgram));
+  }
+});
+
 Deno.test("a crash after the health check undoes a new variable, and keeps every write", async () => {
   using world = await withShop(withMode("a"));
   await world.deploy(withMode("b"), { Safe: true });

@@ -48,7 +48,7 @@ export function setHold(
   Hold: Service["Hold"],
 ): void {
   for (const { ID } of services) {
-    const { Hold: oldHold, ...service } = tx.get("service", ID)!;
+    const { Hold: oldHold, KeepsProgram: _, ...service } = tx.get("service", ID)!;
     if (oldHold !== Hold) tx.update("service", { ...service, ...(Hold && { Hold }) });
   }
 }
@@ -103,7 +103,7 @@ export function releaseServices(
 ): void {
   const job = updateJobOf(tx, stack);
   if (job) tx.remove("job", job.ID);
-  for (const { Hold: _, UpdateStatus, ...service } of servicesOf(tx, stack)) {
+  for (const { Hold: _, KeepsProgram: __, UpdateStatus, ...service } of servicesOf(tx, stack)) {
     // A stopped service has no rollout to continue.
     tx.update("service", { ...service, ...(UpdateStatus && !areStopped && { UpdateStatus }) });
   }

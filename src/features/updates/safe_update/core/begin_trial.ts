@@ -6,6 +6,7 @@ import type { ControlContext } from "@/src/core/control/context.ts";
 import { perform } from "@/src/core/control/perform.ts";
 import { timeText } from "@/src/model/meta.ts";
 import { DEFAULT_TIMEOUT_MS } from "@/src/features/stacks/records/model/stack.ts";
+import { mayOpenEarly } from "../../job/core/early_opening.ts";
 import type { Job } from "../../job/model/update.ts";
 import { hasData, releaseServices, servicesOf, setHold } from "../../job/core/records.ts";
 import { heldDeployment, specsOf } from "../../job/model/held_deployment.ts";
@@ -33,6 +34,10 @@ export function beginTrial(context: ControlContext, stack: string, job: Job): vo
   const Before = { ...job.Before, ...checkpointPast, StoppedAt: timeText(nowMs) };
   const JudgedUntil = timeText(nowMs + timeoutMs);
   putJob(tx, { ...keptFields, Step: "judge", Before, JudgedUntil });
+  if (!mayOpenEarly(tx, stack)) return;
+  for (const service of servicesOf(tx, stack)) {
+    tx.update("service", { ...service, KeepsProgram: true });
+  }
 }
 
 /** Carries out the deployment that the job has postponed. Returns its timeout in milliseconds. */
