@@ -22,7 +22,8 @@ import { containerRoot, describeEngine, type EngineInfo, labelsFiles } from "./d
 import { type EngineApi, engineCall, engineFind, engineGet, tolerateGone } from "./engine.ts";
 import { followEvents } from "./event_stream.ts";
 import { ContainerEvents } from "./events.ts";
-import { Images, type ImageSources } from "./images.ts";
+import { Images } from "./images.ts";
+import type { ImageSources } from "./cluster_images.ts";
 import { LABEL } from "./labels.ts";
 import { LogLimit } from "./log_limit.ts";
 import type { TaskFiles } from "./task_files.ts";

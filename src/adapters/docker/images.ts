@@ -2,28 +2,26 @@ import { abortable } from "../../base/abortable.ts";
 import { usualArchitecture } from "../../model/nodes/architecture.ts";
 import { messageOf } from "../../base/errors.ts";
 import { Semaphore } from "../../base/semaphore.ts";
-import { type PullProblem, pullProblem } from "../../model/images/pull_problem.ts";
 import { isPinnedById } from "../../model/images/pinned_by_id.ts";
-import { registryOf } from "../../model/images/registry_login.ts";
 import { taggedImage } from "../../model/images/tagged_image.ts";
 import { runsHere } from "./emulation.ts";
-import {
-  type EngineApi,
-  engineCall,
-  EngineError,
-  engineFault,
-  engineFind,
-  isDiskFull,
-  jsonLines,
-} from "./engine.ts";
+import { type EngineApi, engineCall, engineFind, isDiskFull } from "./engine.ts";
 import { clusterImage, clusterReference, copyOf } from "../../model/images/cluster_image.ts";
 import { composeImages } from "../../model/containers/container_name.ts";
 import type { Task } from "../../model/tasks/task.ts";
-import { type ContainerSettings, settingsOf } from "../../model/containers/container_settings.ts";
+import { settingsOf } from "../../model/containers/container_settings.ts";
 import { StartError } from "../../core/task/controller.ts";
 import { sampling } from "../host/progress.ts";
-import { PullProgress, REPORT_MS } from "./pull_progress.ts";
 import { digestIn, withoutDigest } from "../../model/images/image_digest.ts";
+import { type ImageSources, NO_SOURCES } from "./cluster_images.ts";
+import {
+  EnginePulls,
+  type Pull,
+  PullError,
+  type PullSettings,
+  type Report,
+  splitTag,
+} from "./engine_pulls.ts";
 
 /**
  * After a pull, the image is not pulled again for this long, because a service's replicas tend to
@@ -32,62 +30,11 @@ import { digestIn, withoutDigest } from "../../model/images/image_digest.ts";
 const FRESH_MS = 10_000;
 const MAX_REMEMBERED = 200;
 
-/** The pull of an image failed, and this node has no copy of the image. */
-export class PullError extends StartError {
-  override readonly name = "PullError";
-  /** `login` describes the credentials that the pull used; undefined for an anonymous pull. */
-  constructor(readonly problem: PullProblem, image: string, sentence: string, login?: string) {
-    const meaning = meaningOf(problem, registryOf(image), login);
-    // Begin with the same words as Docker's own message, because scripts search for them.
-    super(`No such image: ${image}: cannot pull it: ${meaning}${sentence}`, {
-      ...engineFault(sentence),
-      Pull: true,
-      ...(problem === "platform" ? { Variant: true } : {}),
-      ...(problem === "never" ? { NodeOnly: true } : {}),
-    });
-  }
-}
-
-function meaningOf(problem: PullProblem, registry: string, login: string | undefined): string {
-  switch (problem) {
-    case "unauthorized":
-      return `the registry refuses ${
-        login ?? `to serve it without a login (fleet registry login ${registry})`
-      }: `;
-    case "not-found":
-      return `the registry does not have it${login ? ` (asked with ${login})` : ""}: `;
-    case "unreachable":
-      return "the registry cannot be reached: ";
-    case "platform":
-      return "it has no variant for this machine: ";
-    case "never":
-    case "other":
-      return "";
-  }
-}
-
 /** The fields of an image's description that fleet reads. */
 interface ImageJson {
   readonly Id?: string;
   readonly Architecture?: string;
   readonly RepoTags?: readonly string[] | null;
-}
-
-interface PullLine {
-  readonly id?: string;
-  readonly status?: string;
-  readonly progressDetail?: { readonly current?: number; readonly total?: number };
-  readonly error?: string;
-  readonly errorDetail?: { readonly message?: string };
-}
-
-type Report = (sentence: string) => void;
-
-type PullSettings = Pick<ContainerSettings, "platform" | "pull_policy">;
-
-interface Pull extends PullSettings {
-  readonly signal: AbortSignal;
-  readonly report: Report;
 }
 
 interface Attempt {
@@ -99,49 +46,6 @@ interface Attempt {
   finishedAt: number;
 }
 
-/** A task's file names `tag`, and the task is pinned to `digest`. */
-export interface TagRequest {
-  readonly tag: string;
-  readonly digest: string;
-  /** The engine's name for the pinned image. */
-  readonly found: string;
-  readonly project: string | undefined;
-  readonly auth: string | undefined;
-}
-
-/** Gives access to the cluster's registry logins and to the images that the cluster stores. */
-export interface ImageSources {
-  /** The cluster's login for the registry of an image. */
-  login(
-    image: string,
-    signal: AbortSignal,
-  ): Promise<{ readonly auth: string; readonly name: string } | undefined>;
-  /**
-   * Asks the cluster to fetch the image from its registry if necessary. Returns true if this node
-   * can then pull the image from the cluster. Without a digest, asks for a pushed image.
-   */
-  share(image: string, auth: string | undefined, signal: AbortSignal): Promise<boolean>;
-  /** The name of the cluster's copy that replaces an image which no registry serves. */
-  rescued?(image: string, signal: AbortSignal): Promise<string | undefined>;
-  /** A number that changes while the cluster fetches layers. The engine gets only whole ones. */
-  fetched?(signal: AbortSignal): Promise<number>;
-  /** Called with the names and the id of an image that only fleet has brought to this node. */
-  pulled?(name: string): void;
-  /** Whether `pulled` was called with this name, and no person has pulled it since. */
-  owns?(name: string): boolean;
-  /** Gives the tag to the pinned image, if no other container can get that image by it. Never throws. */
-  maybeMoveTag?(request: TagRequest, signal: AbortSignal): Promise<void>;
-  /** Called when a pull has failed because the engine's disk is full. */
-  noSpace?(): void;
-  /** Called when the cluster's copy has failed, before the pull from the image's registry. */
-  copyFailed?(image: string, reason: string): void;
-}
-
-const NO_SOURCES: ImageSources = {
-  login: () => Promise.resolve(undefined),
-  share: () => Promise.resolve(false),
-};
-
 /**
  * Pulls images to the node. Concurrent requests for the same image with the same credentials share
  * one pull.
@@ -151,10 +55,9 @@ export class Images {
   readonly #now: () => number;
   readonly #machine: () => string;
   readonly #sources: ImageSources;
+  readonly #pulls: EnginePulls;
   readonly #tagging = new Semaphore(1);
   readonly #attempts = new Map<string, Attempt>();
-  /** Rises while any pull advances, because the engine makes pulls wait for each other. */
-  #advances = 0;
 
   /**
    * `now` is a monotonic clock in milliseconds; `machine` returns the architecture of the engine's
@@ -170,6 +73,7 @@ export class Images {
     this.#now = now;
     this.#machine = machine;
     this.#sources = sources;
+    this.#pulls = new EnginePulls(engine, now, sources);
   }
 
   /**
@@ -191,8 +95,8 @@ export class Images {
     const attempt = this.#attempt(image, registryAuth, settings);
     attempt.waiters++;
     attempt.reports.add(report);
-    let seen = this.#advances;
-    const hasWorked = () => Promise.resolve(seen !== (seen = this.#advances));
+    let seen = this.#pulls.advances;
+    const hasWorked = () => Promise.resolve(seen !== (seen = this.#pulls.advances));
     try {
       return await sampling(hasWorked, abortable(attempt.done, signal));
     } finally {
@@ -264,7 +168,7 @@ export class Images {
       throw new PullError("never", image, "pull_policy is never; run fleet image push where it is");
     }
     try {
-      await this.#pullWithLogin(image, registryAuth, pull);
+      await this.#pulls.pullWithLogin(image, registryAuth, pull);
     } catch (error) {
       if (!(error instanceof PullError)) throw error;
       const own = await this.#find(image, signal);
@@ -328,7 +232,7 @@ export class Images {
     if (!found) {
       try {
         if (!await this.#sources.share(image, auth, signal)) return undefined;
-        await this.#pull(copy, undefined, { signal, report });
+        await this.#pulls.pull(copy, undefined, { signal, report });
         found = await this.#find(copy, signal);
       } catch (error) {
         signal.throwIfAborted();
@@ -408,38 +312,6 @@ export class Images {
     });
   }
 
-  /**
-   * Pulls the image with the registry login that came with the service. Falls back to the cluster's
-   * login if the service has no login, or if the registry rejects the service's login.
-   * @throws PullError
-   */
-  async #pullWithLogin(image: string, given: string | undefined, pull: Pull) {
-    const { signal } = pull;
-    const fails = (error: unknown, login: string | undefined) =>
-      error instanceof EngineError
-        ? new PullError(pullProblem(error), image, error.message, login)
-        : error;
-    let refused: unknown;
-    if (given) {
-      try {
-        return await this.#pull(image, given, pull);
-      } catch (error) {
-        refused = fails(error, "the login that came with the service");
-        if (!(refused instanceof PullError && refused.problem === "unauthorized")) throw refused;
-      }
-    }
-    const own = await this.#sources.login(image, signal).catch((error: unknown) => {
-      signal.throwIfAborted();
-      return refused ? undefined : { auth: undefined, name: `(${messageOf(error)})` };
-    });
-    if (refused && !own) throw refused;
-    try {
-      await this.#pull(image, own?.auth, pull);
-    } catch (error) {
-      throw fails(error, own && `the cluster's login ${own.name}`);
-    }
-  }
-
   /** Returns the image's name. @throws Error when this machine cannot run the image */
   async #checked(image: string, { Architecture }: ImageJson): Promise<string> {
     const machine = this.#machine();
@@ -453,61 +325,4 @@ export class Images {
   #find(image: string, signal: AbortSignal): Promise<ImageJson | undefined> {
     return engineFind(this.#engine, `/images/${image}/json`, signal);
   }
-
-  async #pull(image: string, registryAuth: string | undefined, pull: Pull) {
-    const { signal, report, platform } = pull;
-    const { name, tag } = splitTag(image);
-    const query = `fromImage=${encodeURIComponent(name)}&tag=${encodeURIComponent(tag)}` +
-      (platform ? `&platform=${platform}` : "");
-    const headers = registryAuth ? { "x-registry-auth": registryAuth } : {};
-    const reference = name + (tag.includes(":") ? "@" : ":") + tag;
-    // An image that was here before fleet's first pull is a person's. A digest is pulled only if it
-    // is missing.
-    const isOwn = this.#sources.owns !== undefined && (image.includes("@") ||
-      this.#sources.owns(reference) || !await this.#find(reference, signal));
-    const response = await this.#engine.request("POST", `/images/create?${query}`, {
-      headers,
-      signal,
-    });
-    const source = clusterImage(image) ? "the cluster" : registryOf(image);
-    const progress = new PullProgress(source, this.#now, report);
-    let fetched = 0;
-    const askCluster = async () => {
-      const now = await this.#sources.fetched?.(
-        AbortSignal.any([signal, AbortSignal.timeout(REPORT_MS)]),
-      );
-      if (!now || now === fetched) return;
-      fetched = now;
-      this.#advances++;
-      progress.advance();
-    };
-    const timer = clusterImage(image) && setInterval(() => askCluster().catch(() => {}), REPORT_MS);
-    try {
-      for await (const line of jsonLines(response, this.#engine.socket)) {
-        // Newer engines may omit `error`, and give the reason only in `errorDetail`.
-        const { error, errorDetail } = line as PullLine;
-        if (progress.take(line as PullLine)) this.#advances++;
-        const failure = errorDetail?.message || error;
-        if (failure) throw new EngineError(500, failure);
-      }
-    } finally {
-      clearInterval(timer);
-    }
-    if (!isOwn) return;
-    this.#sources.pulled?.(reference);
-    const id = image.includes("@") ? undefined : (await this.#find(reference, signal))?.Id;
-    if (id) this.#sources.pulled?.(id);
-  }
-}
-
-/** Splits an image reference into name and tag or digest; the default tag is `latest`. */
-export function splitTag(image: string): { name: string; tag: string } {
-  const tagged = withoutDigest(image);
-  if (tagged !== image) {
-    return { name: tagged.replace(/:[^/:]+$/, ""), tag: image.slice(tagged.length + 1) };
-  }
-  const colon = image.lastIndexOf(":");
-  return colon > image.lastIndexOf("/")
-    ? { name: image.slice(0, colon), tag: image.slice(colon + 1) }
-    : { name: image, tag: "latest" };
 }

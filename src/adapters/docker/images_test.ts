@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { FakeEngine } from "@/tests/support/fake_engine.ts";
 import { EngineError } from "./engine.ts";
 import { pullProblem } from "../../model/images/pull_problem.ts";
-import { Images, PullError, splitTag } from "./images.ts";
+import { Images } from "./images.ts";
+import { PullError, splitTag } from "./engine_pulls.ts";
 
 const DIGEST = `sha256:${"a".repeat(64)}`;
 const never = new AbortController().signal;

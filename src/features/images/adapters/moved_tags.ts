@@ -1,6 +1,7 @@
 /** Moves the engine's tag to a task's image, so that the task's container has the file's name for it. */
 import { type EngineApi, engineCall, engineFind, engineGet } from "@/src/adapters/docker/engine.ts";
-import { splitTag, type TagRequest } from "@/src/adapters/docker/images.ts";
+import { splitTag } from "@/src/adapters/docker/engine_pulls.ts";
+import type { TagRequest } from "@/src/adapters/docker/cluster_images.ts";
 import { LABEL } from "@/src/adapters/docker/labels.ts";
 import { PROJECT_LABEL } from "@/src/model/stacks/compose_labels.ts";
 import { settingsOf } from "@/src/model/containers/container_settings.ts";

@@ -4,7 +4,7 @@ import { ClassicStore, packInProcess } from "../adapters/classic_store.ts";
 import { openEngineImage } from "../adapters/engine_images.ts";
 import { findInEngine, LOOPBACK, originOf } from "../adapters/image_origin.ts";
 import { MovedTags } from "../adapters/moved_tags.ts";
-import type { TagRequest } from "@/src/adapters/docker/images.ts";
+import type { TagRequest } from "@/src/adapters/docker/cluster_images.ts";
 import { type LoopbackRegistry, serveLoopback } from "../adapters/loopback.ts";
 import { disk } from "@/src/adapters/health/machine.ts";
 import { rescueName, rescueTag } from "../model/rescued_image.ts";
