@@ -12,7 +12,7 @@ import { DEFAULT_TIMEOUT_MS } from "@/src/features/stacks/records/model/stack.ts
 import type { ReadStack } from "@/src/features/stacks/read/client/read_compose.ts";
 import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
-import { followWithMembers, isOwner } from "../compose/members.ts";
+import { followWithMembers, isOwner } from "../compose/until_started.ts";
 import { addressLines, untilPortsOpen } from "./addresses.ts";
 import { addProjectFlags, composeFlags } from "./project_flags.ts";
 import { providing } from "./providers.ts";

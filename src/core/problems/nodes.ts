@@ -3,7 +3,7 @@ import { minuteText, timeMs } from "../../model/meta.ts";
 import { type Node, nodeName } from "../../model/nodes/node.ts";
 import type { View } from "../../model/view.ts";
 import { hostNameNotes } from "../../model/networks/host_name_notes.ts";
-import { slotsInNeed } from "../data/location/slots_in_need.ts";
+import { slotsInNeed } from "../data/location/node_tasks.ts";
 import { action, type Check, fine, type Problem } from "../../model/problem.ts";
 import { DOCTOR } from "../../model/app_words.ts";
 import type { Action, NextStep } from "../../model/app_verdict.ts";

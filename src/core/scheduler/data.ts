@@ -25,9 +25,8 @@ import { volumeOffLimits } from "../data/jobs/switching.ts";
 import { dataOf, neededNames, staysWithData, type TaskData } from "../data/location/task_data.ts";
 import { unheardNodes, waitsForUnheard } from "../data/waits/unheard_nodes.ts";
 import { MAX_RECORDED_SLOT } from "../data/location/uses.ts";
-import { foundData, type Whereabouts } from "../data/location/whereabouts.ts";
+import { foundData, mayStartWithout, type Whereabouts } from "../data/location/whereabouts.ts";
 import { mayJoin, siblingsOf } from "../data/location/siblings.ts";
-import { mayStartWithout } from "../data/location/start_without_data.ts";
 import type { Placed } from "./group.ts";
 import { type Pass, type Taken, withNewData } from "./new_data.ts";
 

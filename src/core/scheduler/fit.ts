@@ -12,7 +12,7 @@ import { slotName, type Task } from "../../model/tasks/task.ts";
 import { compareStates } from "../../model/tasks/task_state.ts";
 import type { Wait } from "../../model/tasks/wait.ts";
 import type { View } from "../../model/view.ts";
-import { ownAndComingTasks } from "../data/location/coming_tasks.ts";
+import { ownAndComingTasks } from "../data/location/node_tasks.ts";
 import { whyRuledOut } from "../data/location/ruled_out.ts";
 import { nextTaskOf, STACK_LABEL } from "../data/location/task_data.ts";
 import { sayOfNode } from "./filter.ts";

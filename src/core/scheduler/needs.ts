@@ -1,8 +1,7 @@
 /** Tries whether one node can take several tasks together. */
 import { slotName, type Task } from "../../model/tasks/task.ts";
 import { dataTitle } from "../../model/data/task_data.ts";
-import { foundData, type Whereabouts } from "../data/location/whereabouts.ts";
-import { mayStartWithout } from "../data/location/start_without_data.ts";
+import { foundData, mayStartWithout, type Whereabouts } from "../data/location/whereabouts.ts";
 import type { View } from "../../model/view.ts";
 import type { Claims } from "./claims.ts";
 import { filtersFor } from "./filters.ts";

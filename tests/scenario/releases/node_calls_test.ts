@@ -24,7 +24,7 @@ import type { OwnAnswers } from "@/src/roles/exchange/node.ts";
 import { answering, type CallContext, serveCalls } from "@/src/roles/exchange/node_calls.ts";
 import { ManualClock } from "../../support/manual_clock.ts";
 import { REPLACE_CALLS } from "@/src/features/volumes/replace/model/replace_calls.ts";
-import { CHECKPOINT_CALLS } from "@/src/features/volumes/checkpoints/checkpoint_calls.model.ts";
+import { CHECKPOINT_CALLS } from "@/src/features/volumes/checkpoints/checkpoint.model.ts";
 import { CROSSING_CALLS } from "@/src/model/upgrade/gate.ts";
 
 const CALLS: Readonly<Record<string, NodeCall>> = {

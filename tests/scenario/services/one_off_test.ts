@@ -24,7 +24,7 @@ import { DataCluster } from "../../support/data_cluster.ts";
 import { duplexPair } from "../../support/duplex_pair.ts";
 import { until } from "../../support/until.ts";
 import { ManualClock } from "../../support/manual_clock.ts";
-import { untilOneOffsEnd } from "@/src/features/backups/save/leader/wait_for_one_offs.ts";
+import { untilOneOffsEnd } from "@/src/features/backups/save/leader/stopped_snapshots.ts";
 import { api } from "../cluster_api.ts";
 import { serveConnection } from "@/src/api/front/front.ts";
 import { requestUpgrade } from "@/src/client/http_upgrade.ts";

@@ -9,8 +9,7 @@ import { ProjectFolders } from "@/src/features/backups/restore/adapters/write_pr
 import { returnProject } from "@/src/features/backups/restore/write_project.calls.ts";
 import { isTrusted, restoredFolder } from "@/src/features/backups/restore/core/project_trust.ts";
 import { stateOf } from "@/src/features/backups/save/core/stack_state.ts";
-import { lacksOf } from "@/src/features/backups/save/leader/backup_lacks.ts";
-import { editedOriginals } from "@/src/features/backups/save/leader/edited_originals.ts";
+import { editedOriginals, lacksOf } from "@/src/features/backups/save/leader/backup_lacks.ts";
 import type { JobRun } from "@/src/features/backups/jobs/job_run.leader.ts";
 import { BACKUP_CALLS } from "@/src/features/backups/repository/model/backup_calls.ts";
 import type { StackState } from "@/src/features/backups/records/model/stack_backup.ts";

@@ -1,11 +1,13 @@
-/** Lists the tasks that use a node's data now, or will use it when they start. */
+/** Lists the tasks and slots that use a node's data now, or will use it when they start. */
 import { slotName, type Task } from "../../../model/tasks/task.ts";
 import { dataNames } from "../../../model/data/task_data.ts";
 import { isTerminal } from "../../../model/tasks/task_state.ts";
 import { firstSlot, groupOf } from "../../../model/services/sharing_group.ts";
 import type { View } from "../../../model/view.ts";
 import { slotsWithDataOn } from "./places.ts";
-import { nextTaskOf } from "./task_data.ts";
+import { dataOf, nextTaskOf } from "./task_data.ts";
+import { reservedMove } from "../jobs/reservation.ts";
+import type { Volume } from "../../../model/data/volume.ts";
 
 /**
  * The node's tasks that have not ended. For a slot that has its data on the node but no such task,
@@ -43,4 +45,22 @@ export function usersOn(view: View, names: readonly string[], nodeId: string): T
   return tasksOn(view, nodeId).filter((task) =>
     dataNames(task).some((name) => names.includes(name))
   ).flatMap((task) => [task, ...matesTasks(view, task)]);
+}
+
+/** A node's tasks that have not ended, and those whose data is being moved to it. */
+export function ownAndComingTasks(view: View, nodeId: string): Task[] {
+  const coming = [...view.all("volume")].flatMap((volume) => {
+    const move = reservedMove(volume);
+    if (move?.To !== nodeId) return [];
+    return [...view.tasksOfNode(move.NodeID)].filter((task) => dataNames(task).includes(volume.ID));
+  });
+  return [...view.tasksOfNode(nodeId), ...coming].filter(({ Status }) => !isTerminal(Status.State));
+}
+
+/** The slots whose next task needs the data that a node has of a volume. */
+export function slotsInNeed(view: View, volume: Volume, nodeId: string): string[] {
+  return slotsWithDataOn(volume, nodeId).filter((slot) => {
+    const task = nextTaskOf(view, slot);
+    return task !== undefined && dataOf(view, task).some(({ name }) => name === volume.ID);
+  });
 }

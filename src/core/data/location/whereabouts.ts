@@ -1,4 +1,4 @@
-/** Finds the nodes on which a task has its data, for the scheduler. */
+/** Finds the nodes on which a task has its data, and whether it may start elsewhere. */
 import { servicesMounting } from "../../../model/relations.ts";
 import { slotName, type Task } from "../../../model/tasks/task.ts";
 import { commonMounts, isFolder, isInside } from "../../../model/data/task_data.ts";
@@ -7,9 +7,17 @@ import type { Volume, VolumePlace } from "../../../model/data/volume.ts";
 import { placeOfSlot, placeOn } from "./places.ts";
 import { whyRuledOut } from "./ruled_out.ts";
 import { folderTies } from "./project_folders.ts";
-import { dataOf, serviceOfSlot, type TaskData } from "./task_data.ts";
+import {
+  dataOf,
+  isLabelledAnywhere,
+  serviceOfSlot,
+  staysWithData,
+  type TaskData,
+} from "./task_data.ts";
 import { placesForNewSlot } from "./places_for_new_slot.ts";
 import { formerFolder } from "./former_folder.ts";
+import { isAwaited } from "../../../model/nodes/node.ts";
+import { siblingsOf } from "./siblings.ts";
 
 /** The nodes on which a task finds one of its volumes or folders. */
 export interface Whereabouts {
@@ -134,3 +142,29 @@ const isWritten = (view: View, name: string) =>
 /** A removed service may have written to the data. */
 const wasUsedByRemovedService = (view: View, { Users = [] }: VolumePlace): boolean =>
   Users.some(({ Slot }) => !view.byName("service", serviceOfSlot(Slot)));
+
+/**
+ * Whether a task may start without its data, when no node with the data takes it. A service with
+ * the policy `stay` (`staysWithData`) never may, and one with `anywhere` sometimes. Only the first
+ * entry of `needed` decides. Each of its places is the data on one node.
+ */
+export function mayStartWithout(view: View, task: Task, needed: readonly Whereabouts[]): boolean {
+  const { places, kind } = needed[0]!;
+  const belongsToSibling = (place: VolumePlace) =>
+    kind !== "own" && siblingsOf(task, place).length > 0 && !staysWithData(view, task);
+  return places.every((place) => mayLeave(view, task, place.NodeID) || belongsToSibling(place));
+}
+
+/**
+ * Whether the task may start without the data on this node. Under `anywhere` it may if the node is
+ * lost or drained, or if the service's constraints exclude the node.
+ */
+function mayLeave(view: View, task: Task, nodeId: string): boolean {
+  if (staysWithData(view, task)) return false;
+  const node = view.get("node", nodeId);
+  if (!node) return true;
+  // The node is not lost yet: the leader still waits for it to reconnect.
+  if (isAwaited(node)) return false;
+  return node.Status.State !== "ready" || node.Spec.Availability === "drain" ||
+    whyRuledOut(view, task, node) !== undefined || isLabelledAnywhere(view, task);
+}

@@ -1,4 +1,4 @@
-import { ownAndComingTasks } from "@/src/core/data/location/coming_tasks.ts";
+import { ownAndComingTasks } from "@/src/core/data/location/node_tasks.ts";
 import { fnv32 } from "@/src/base/fnv.ts";
 import type { EarlyUpload, Image } from "../model/image.ts";
 import { timeMs } from "@/src/model/meta.ts";

@@ -4,7 +4,6 @@ import { type PublicStep, publicStep } from "@/src/model/public_problems.ts";
 import type { StandbyObstacle } from "@/src/model/stacks/standby_state.ts";
 import { obstacleWords } from "@/src/model/stacks/standby_words.ts";
 import type { AppStatus, ClusterStatus } from "./app_status.model.ts";
-import { type PublicOutlook, publicOutlook } from "./public_outlook.model.ts";
 
 interface PublicStatus {
   readonly At: string;
@@ -145,4 +144,68 @@ function publicReason(app: string, obstacle: StandbyObstacle): PublicReason {
   const { Kind, Node, Nodes, App, Service, Container, Name, Path, Problem }: ReasonFacts = obstacle;
   const { Sentence, WayOut } = obstacleWords(app, obstacle);
   return { Kind, Node, Nodes, App, Service, Container, Name, Path, Problem, Sentence, WayOut };
+}
+
+/** An entry of `IfMachineDies` in the public status. */
+interface PublicOutlook {
+  readonly Machine: string;
+  readonly Kind:
+    | "keeps-running"
+    | "moves"
+    | "fails-over"
+    | "needs-person"
+    | "starts-empty"
+    | "stays-down";
+  readonly On?: readonly string[] | undefined;
+  readonly To?: readonly string[] | undefined;
+  readonly AfterMs?: number | undefined;
+  readonly Command?: string | undefined;
+  readonly Loss?: PublicLoss | undefined;
+  readonly Obstacle?: PublicObstacle | undefined;
+}
+
+interface PublicLoss {
+  readonly CopyAt: string;
+  readonly UpToMs: number;
+  readonly IsGrowing?: true | undefined;
+  readonly Stretch?: PublicStretch | undefined;
+}
+
+interface PublicStretch {
+  readonly Cause: "freeze" | "work" | "duration";
+  readonly CostMs: number;
+  readonly EveryMs: number;
+}
+
+interface PublicObstacle {
+  readonly Kind: string;
+  readonly Reason?: string | undefined;
+  readonly Service?: string | undefined;
+  readonly Folder?: string | undefined;
+}
+
+function publicOutlook(outlook: PublicOutlook): PublicOutlook {
+  const { Machine, Kind, On, To, AfterMs, Command, Loss, Obstacle } = outlook;
+  return {
+    Machine,
+    Kind,
+    On,
+    To,
+    AfterMs,
+    Command,
+    Loss: Loss && publicLoss(Loss),
+    Obstacle: Obstacle && publicObstacle(Obstacle),
+  };
+}
+
+function publicLoss({ CopyAt, UpToMs, IsGrowing, Stretch }: PublicLoss): PublicLoss {
+  return { CopyAt, UpToMs, IsGrowing, Stretch: Stretch && publicStretch(Stretch) };
+}
+
+function publicStretch({ Cause, CostMs, EveryMs }: PublicStretch): PublicStretch {
+  return { Cause, CostMs, EveryMs };
+}
+
+function publicObstacle({ Kind, Reason, Service, Folder }: PublicObstacle): PublicObstacle {
+  return { Kind, Reason, Service, Folder };
 }

@@ -13,7 +13,7 @@ import type { NodeShare } from "@/src/features/volumes/replace/model/replacement
 import type { Progress } from "./model/progress.ts";
 import { checkpointShares, sharesOfJob } from "./core/checkpoint_shares.ts";
 import { type Job, updateJobOf } from "./model/update.ts";
-import { CHECKPOINT_CALLS } from "@/src/features/volumes/checkpoints/checkpoint_calls.model.ts";
+import { CHECKPOINT_CALLS } from "@/src/features/volumes/checkpoints/checkpoint.model.ts";
 
 /**
  * A call to a node is tried for 30 s, because nodes need that long to find a new leader. `stopMs`

@@ -5,8 +5,7 @@
 import { kindOf, withCause } from "@/src/base/errors.ts";
 import { callNode, type NodeLink } from "@/src/model/calls/call_node.ts";
 import { nodeName } from "@/src/model/nodes/node.ts";
-import type { CheckpointShare } from "./checkpoint.model.ts";
-import { CHECKPOINT_CALLS } from "./checkpoint_calls.model.ts";
+import { CHECKPOINT_CALLS, type CheckpointShare } from "./checkpoint.model.ts";
 
 /** Returns a warning for each node that lacks room or has not answered. */
 export async function checkCheckpointRoom(

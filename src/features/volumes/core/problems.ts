@@ -5,7 +5,7 @@
 import { withCause } from "@/src/base/errors.ts";
 import type { ListedVolume } from "../inventory/volume_list.model.ts";
 import { failoverProblems } from "../standby/core/failover_problems.ts";
-import { copyLossProblems } from "../standby/core/loss_problems.ts";
+import { copyLossProblems, paceProblems } from "../standby/core/copy_problems.ts";
 import { listVolumes } from "../listing/volume_list.core.ts";
 import { dataFlaw } from "@/src/core/data/waits/data_flaws.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
@@ -17,7 +17,6 @@ import { dataTitle } from "@/src/model/data/task_data.ts";
 import { action, type Check, fine, type Problem } from "@/src/model/problem.ts";
 import { paceOfVolume } from "@/src/core/data/standby/copy_pace.ts";
 import { appsCovering } from "@/src/core/data/standby/covered_data.ts";
-import { paceProblems } from "../standby/core/pace_problems.ts";
 import { tasksWith } from "../inventory/core/volume_users.ts";
 
 /** A copy is overdue at this many times the age at which the next one should have arrived. */

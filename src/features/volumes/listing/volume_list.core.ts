@@ -14,7 +14,7 @@ import { nameOfNode, nameOfPlace } from "@/src/core/data/waits/phrases.ts";
 import { isFormerFolder } from "../inventory/former_folders.model.ts";
 import { boundVolumes } from "../inventory/core/aliases.ts";
 import { dataOutlook } from "../standby/core/data_outlook.ts";
-import { slotsInNeed } from "@/src/core/data/location/slots_in_need.ts";
+import { slotsInNeed } from "@/src/core/data/location/node_tasks.ts";
 import type { Volume, VolumePlace } from "@/src/model/data/volume.ts";
 import { tasksWith } from "../inventory/core/volume_users.ts";
 import { servicesOf } from "../inventory/core/stack_data.ts";

@@ -31,7 +31,7 @@ import type { AgentData } from "@/src/roles/agent/agent_ports.ts";
 import { openCopyGuard, openDataGuard } from "../guard/open_guards.wiring.ts";
 import { Checkpoints } from "../checkpoints/adapters/checkpoints.ts";
 import { applyEdit, noteCommon, readEdit } from "../set_aside/adapters/left_files.ts";
-import { CHECKPOINT_CALLS } from "../checkpoints/checkpoint_calls.model.ts";
+import { CHECKPOINT_CALLS } from "../checkpoints/checkpoint.model.ts";
 import { keepMovedData } from "../set_aside/adapters/entries.ts";
 import { noteUnchanged } from "../moves/adapters/handed_over.ts";
 import { leave, noteAllSent } from "../moves/adapters/moved_away.ts";

@@ -9,7 +9,7 @@ import { DATA_CALLS } from "@/src/features/volumes/jobs/data_calls.model.ts";
 import { equipmentText } from "@/src/features/stacks/placement/placement_calls.model.ts";
 import type { Machine } from "./machine.ts";
 import { REPLACE_CALLS } from "@/src/features/volumes/replace/model/replace_calls.ts";
-import { CHECKPOINT_CALLS } from "@/src/features/volumes/checkpoints/checkpoint_calls.model.ts";
+import { CHECKPOINT_CALLS } from "@/src/features/volumes/checkpoints/checkpoint.model.ts";
 
 const ANSWERS: Readonly<Record<string, (machine: Machine, query: URLSearchParams) => unknown>> = {
   "backup-recall": recallBackup,

@@ -17,7 +17,9 @@ import { eachByteLine } from "../../repository/adapters/exact_paths.ts";
 import type { Restic } from "../../repository/adapters/restic.ts";
 import { parseTree, type Tree } from "../../repository/adapters/restic_format.ts";
 import { entryOf, type Line } from "./listed_entry.ts";
-import { maybeSetAttribute, tryHardLink } from "./open_file_calls.ts";
+import { isLocationAttribute } from "@/src/features/volumes/disks/adapters/location_attributes.ts";
+import type { OpenEntry } from "@/src/features/volumes/disks/adapters/open_entry.ts";
+import { AT, AT_FDCWD, cText, libc } from "@/src/features/volumes/disks/adapters/libc.ts";
 
 /** restic's smallest chunk. */
 const ZERO_BLOB_BYTES = 512 * 1024;
@@ -149,4 +151,21 @@ async function dumpInto(
   await readSnapshot(restic, ["dump", snapshot, path], { signal, output });
   signal.throwIfAborted();
   await writer.finish();
+}
+
+/** Skips an attribute of the file's former place, and one that this disk refuses. */
+function maybeSetAttribute(
+  file: OpenEntry,
+  name: string,
+  value: Uint8Array<ArrayBuffer>,
+): void {
+  if (isLocationAttribute(name)) return;
+  libc.setxattr(cText(bytePath(file.handle)), cText(name), value, BigInt(value.length), 0);
+}
+
+/** Gives the file another name. Returns false if the disk refuses. */
+function tryHardLink(file: OpenEntry, folder: OpenFolder, name: string): boolean {
+  const from = cText(bytePath(file.handle));
+  const to = cText(`${bytePath(folder.handle)}/${name}`);
+  return libc.linkat(AT_FDCWD, from, AT_FDCWD, to, AT.FOLLOW) === 0;
 }

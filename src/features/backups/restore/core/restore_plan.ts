@@ -6,14 +6,14 @@ import { FleetError } from "@/src/base/errors.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { View } from "@/src/model/view.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
-import { groupSources } from "./restore_groups.ts";
+import { type Group, groupSources } from "./restore_groups.ts";
 import { withWholeSnapshots } from "./whole_snapshots.ts";
 import { restoreNodes } from "./restore_nodes.ts";
 import { allSources, namedSources, type Source } from "./restore_sources.ts";
 import { restoreWarnings } from "./restore_warnings.ts";
 import { byRank, oneBackupPerStack } from "./snapshot_ranking.ts";
-import { whyPersonMustChoose } from "./unsure_snapshots.ts";
 import {
+  isOfSameData,
   isSetAside,
   type PlannedRestore,
   type RestorePart,
@@ -27,7 +27,15 @@ import { withoutBadBackups } from "./last_good.ts";
 import type { RestoreToUndo } from "../../records/model/former_state.ts";
 import { workRefusal } from "@/src/model/nodes/working_nodes.ts";
 import type { MoveBack, PutBack } from "@/src/features/volumes/kept/kept_tree.model.ts";
-import { finishedText, isRestoredAlready } from "./finished_restores.ts";
+import { placeOn, slotsWithDataOn } from "@/src/core/data/location/places.ts";
+import { isReady } from "@/src/core/data/location/reach.ts";
+import { timeMs } from "@/src/model/meta.ts";
+import { choiceText, unusual } from "../../records/model/losses.ts";
+import { partialChoice } from "./partial_restores.ts";
+import { damagedChoiceText } from "../../records/model/damage_words.ts";
+
+/** Schedules go on between two attempts. A still later backup is the subject of a new restore. */
+const SAME_ATTEMPT_MS = 7 * 24 * 3_600_000;
 
 export interface VolumeRestoreRequest {
   /** Without names, all data in the repository is restored. */
@@ -151,4 +159,48 @@ function partOf({ dataset, snapshot }: Source): RestorePart {
     Time: snapshot.Time,
     Slots: dataset.slots,
   };
+}
+
+/**
+ * Whether all of the group's data has come back to the node, and is still there. People repeat a
+ * restore of everything after a failure, or once a further node has joined. By then the apps whose
+ * data is back have written more, so that data stays.
+ */
+const isRestoredAlready = (view: View, group: Group, nodeId: string): boolean =>
+  isReady(view, nodeId) && group.every((source) => isBack(view, source, nodeId));
+
+function isBack(view: View, { dataset, snapshot }: Source, nodeId: string): boolean {
+  const volume = view.get("volume", dataset.name);
+  const { RestoredAt, Saved, GoneAt, AnewAt } = placeOn(volume, nodeId) ?? {};
+  if (!RestoredAt || !Saved || GoneAt || AnewAt) return false;
+  const slots = slotsWithDataOn(volume!, nodeId);
+  return dataset.slots.every((slot) => slots.includes(slot)) &&
+    timeMs(snapshot.Time) < timeMs(RestoredAt) + SAME_ATTEMPT_MS;
+}
+
+function finishedText(view: View, group: Group, nodeId: string): string {
+  const names = group.map(({ dataset }) => dataset.name);
+  const node = nameOfNode(view, nodeId);
+  const command = `fleet volume restore --node ${shellWord(node)} ${shellWord(names[0]!)}`;
+  const titles = names.map(dataTitle).join(", ");
+  return `${titles} on ${node} is restored already, and stays: ${command} restores it again`;
+}
+
+/**
+ * A restore by name takes no older snapshot by itself. If the newest is damaged, follows a loss of
+ * data or is partial, this returns the refusal that asks for `--snapshot`, and otherwise undefined.
+ * @param ranked all snapshots, with the preferred ones first
+ */
+function whyPersonMustChoose(group: Group, ranked: readonly Snapshot[]): string | undefined {
+  const snapshots = group.map(({ snapshot }) => snapshot);
+  const damaged = snapshots.find(({ Damaged }) => Damaged);
+  if (damaged) {
+    const whole = ranked.find((other) => isOfSameData(other, damaged) && !other.Damaged);
+    return damagedChoiceText(damaged.ID, whole, "--snapshot");
+  }
+  // `Lost` lists what earlier backups had and this one lacks. `unusual` leaves out the losses that
+  // happen again and again, as when an inbox is emptied.
+  const afterLoss = snapshots.find(({ Lost }) => unusual(Lost).length > 0);
+  if (afterLoss) return choiceText(unusual(afterLoss.Lost), "--snapshot", afterLoss.ID);
+  return partialChoice(group, ranked);
 }

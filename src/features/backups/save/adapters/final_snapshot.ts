@@ -5,13 +5,19 @@
 import { boundAdvanced, measured } from "@/src/adapters/host/progress.ts";
 import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
 import { Gate } from "./restic_gate.ts";
-import { discardSnapshot } from "./discard_snapshot.ts";
 import type { LivePasses } from "./live_passes.ts";
 import { Patch } from "./patch_snapshot.ts";
 import type { Outcome, Source } from "./restic_backup.ts";
 import { type Backup, type BackupOnNode, namesOf } from "./backup_on_node.ts";
 import { checkNotEmptied, measureData } from "./measure_data.ts";
-import { checkAllRead } from "./unread_files.ts";
+import { shortResticId } from "../../repository/model/restic_ids.ts";
+import { Snapshots } from "../../repository/adapters/snapshots.ts";
+import { resolve } from "node:path";
+import type { MissingPart } from "@/src/model/data/volume_backup.ts";
+import { isWithin } from "@/src/features/volumes/disks/adapters/byte_paths.ts";
+
+/** How many unreadable files an error names. */
+const NAMED_FILES = 3;
 
 export interface Saved {
   readonly snapshot: string;
@@ -195,3 +201,46 @@ export class FinalSnapshot {
     }, signal);
   }
 }
+
+/**
+ * A backup can fail after restic has written its snapshot, which is then incomplete or not of one
+ * moment. The next restore would mistake it for the newest good snapshot, so it is removed.
+ * @param failure why the backup has failed
+ * @throws FleetError with that failure and the way out, if the snapshot cannot be removed
+ */
+async function discardSnapshot(
+  onNode: BackupOnNode,
+  snapshot: string,
+  failure: unknown,
+): Promise<void> {
+  // A stack's snapshot can stay, because it is never offered without the record of its backup.
+  if (onNode.backup.stack !== undefined) return;
+  const { folder, faults } = onNode.node;
+  const id = shortResticId(snapshot);
+  await new Snapshots(onNode.restic(), onNode.backup.access).discard(id, folder).catch((cause) => {
+    // The bad snapshot stays, so both the node's problems and the backup's error must name it.
+    faults?.note("backup-unsound", id);
+    const wayOut = `its snapshot must not be restored, so remove it: restic forget ${id}`;
+    throw new FleetError(kindOf(failure), `${messageOf(failure)}; ${wayOut}`, { cause });
+  });
+}
+
+/**
+ * A backup fails if restic could not read some files, because a restore would lack them.
+ * @param unread the files that restic has named, relative to the `top` of `source`
+ * @throws FleetError invalid if there are any. The error names the volumes and folders with those
+ * files, so that the leader can save the other data.
+ */
+function checkAllRead(backup: Backup, source: Source, unread: readonly string[]): void {
+  if (unread.length === 0) return;
+  const { folders, top } = source;
+  const Node = backup.node ?? "";
+  const unreadData = namesOf(backup).flatMap((Name, i): MissingPart[] => {
+    const files = unread.filter((file) => isWithin(resolve(`${top}/`, file), folders[i]!));
+    return files.length > 0 ? [{ Name, Node, Problem: unreadText(files) }] : [];
+  });
+  throw new FleetError("invalid", unreadText(unread), { facts: { unreadData } });
+}
+
+const unreadText = (files: readonly string[]): string =>
+  `these files could not be read: ${files.slice(0, NAMED_FILES).join(", ")}`;

@@ -8,7 +8,7 @@ import { beginWith, type JobKind } from "@/src/roles/manager/job_runner.ts";
 import { slotsOn } from "@/src/features/volumes/inventory/core/data_owners.ts";
 import { namesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import type { StackPart } from "@/src/features/volumes/jobs/stack_data.model.ts";
-import type { StepContext } from "../../jobs/job_run.leader.ts";
+import type { JobRun, StepContext } from "../../jobs/job_run.leader.ts";
 import { dataAmong, type DataJob, isOfStack } from "../../records/model/data_job.ts";
 import type { StackResult } from "../../records/model/stack_backup.ts";
 import { followDisk } from "../../repository/follow_disk.leader.ts";
@@ -20,8 +20,13 @@ import { lacksOf } from "./backup_lacks.ts";
 import { runCommandsAfter } from "./commands_after.ts";
 import type { PartsBackup } from "./parts_backup.ts";
 import { withPresentFiles } from "./present_files.ts";
-import { noteBlanks } from "./read_blanks.ts";
 import { type Attempt, notesOnUnstoppedTasks, saveSoundParts } from "./sound_parts.ts";
+import { callNode } from "@/src/model/calls/call_node.ts";
+import type { Blank } from "@/src/model/data/blank_data.ts";
+import { isReady } from "@/src/core/data/location/reach.ts";
+import { partsOf } from "@/src/features/volumes/inventory/core/cover.ts";
+import { noteFailure } from "@/src/features/volumes/jobs/volume_work.leader.ts";
+import { BACKUP_CALLS } from "../../repository/model/backup_calls.ts";
 
 export const backupJob: JobKind<StepContext, StepContext> = {
   // The keep rules need the repository for themselves.
@@ -148,4 +153,29 @@ async function stackFacts(
     ...(elsewhere.length > 0 && { Elsewhere: elsewhere }),
     ...(lacks.length > 0 && { Lacks: lacks }),
   };
+}
+
+/**
+ * Notes the owners of the data that a stack's backup leaves out, so that a restore can make it.
+ * Data whose node does not answer keeps the blank that an earlier backup has noted.
+ */
+async function noteBlanks(run: JobRun, name: string): Promise<void> {
+  const { store } = run;
+  const { Exclude = [], Blanks = [] } = store.get("backup", name) ?? {};
+  const excluded = partsOf(store, name)
+    .filter(({ Name, NodeID }) => Exclude.includes(Name) && isReady(store, NodeID));
+  if (excluded.length === 0) return;
+  const byName = new Map<string, Blank>(Blanks.map((blank) => [blank.Name, blank]));
+  for (const [nodeId, parts] of Map.groupBy(excluded, ({ NodeID }) => NodeID)) {
+    const request = { names: parts.map(({ Name }) => Name) };
+    try {
+      const read = await callNode(run, nodeId, BACKUP_CALLS["backup-blanks"], request, run);
+      for (const blank of read) byName.set(blank.Name, blank);
+    } catch (error) {
+      run.signal.throwIfAborted();
+      noteFailure(run.work.options, "a node did not name the owners of excluded data", error);
+    }
+  }
+  const blanks = [...byName.values()].filter(({ Name }) => Exclude.includes(Name));
+  await run.perform("stack.blanks", { name, blanks });
 }

@@ -5,7 +5,7 @@
 import { basename, dirname } from "node:path";
 import { requireProgram } from "@/src/base/installed.ts";
 import type { Meet } from "@/src/features/backups/save/adapters/shared_moment.ts";
-import { canClone } from "@/src/features/volumes/checkpoints/adapters/can_clone.ts";
+import { canClone } from "@/src/features/volumes/checkpoints/adapters/checkpoint_room.ts";
 import { Mirrors } from "@/src/features/volumes/checkpoints/adapters/mirror.ts";
 import { copyTree, diskUsage, flush } from "@/src/features/volumes/disks/adapters/folders.ts";
 import { SINGLE_FILE } from "@/src/features/volumes/disks/adapters/own_folder.ts";

@@ -5,20 +5,24 @@
 import { nodeLink } from "@/src/api/node_answer.ts";
 import { watchAccess } from "@/src/api/proxy_feature.ts";
 import type { RouteParts } from "@/src/api/routes/parts.ts";
-import { kindOf } from "@/src/base/errors.ts";
+import { type FleetError, kindOf } from "@/src/base/errors.ts";
 import { checkCheckpointRoom } from "@/src/features/volumes/checkpoints/check_room.calls.ts";
 import { replicasOf } from "@/src/model/services/service.ts";
 import { safeUpdatesOf } from "../../plan/core/safe_updates.ts";
 import type { DeployAnswer, DeployRequest } from "../../request/request.model.ts";
 import { beginSafeUpdate, commit, commitOneOff } from "./commit.ts";
-import { withQuestions } from "./questions.ts";
 import { refusePaused } from "../../operations/paused.calls.ts";
 import { specsOf } from "../../writes/core/writes.ts";
 import { makePlan, MAX_PLAN_ATTEMPTS, type Planned } from "../../plan/handlers/planner.ts";
 import { beginPlanning, type Planning, readCluster } from "../../plan/handlers/planning.ts";
 import { sendMovedFiles } from "../../project_files/moved_files.handlers.ts";
 import { stackOf } from "../../records/core/stack_services.ts";
-import { OtherMeaningError } from "../../plan/handlers/check_meaning.ts";
+import { OtherMeaningError } from "../../plan/handlers/read_request.ts";
+import { behindRefusal } from "../../images/core/files_behind.ts";
+import type { PlanInput } from "../../plan/core/plan_input.ts";
+import { openingRefusal } from "../../protection/core/opened_domains.ts";
+import { isGivenUp } from "../../request/lost_data.model.ts";
+import { joinRefusals } from "../../writes/core/joined_refusals.ts";
 
 /**
  * The answer if the manager reads another stack from the files than the client did. The client then
@@ -153,4 +157,37 @@ async function countNetworks({ parts, signal, input }: Planning): Promise<number
     signal,
   );
   return value;
+}
+
+/**
+ * The plan's answer, with all questions that the client can ask.
+ * @throws FleetError with all refusals, unless the person's consent can lift each of them
+ */
+function withQuestions({ stack, request }: PlanInput, planned: Planned): DeployAnswer {
+  const Opening = request.MayOpen ? undefined : planned.draft.opening;
+  const needConsent = [planned.unconsented ?? [], Opening ? openingRefusal(Opening) : []].flat();
+  const others = otherRefusals(request, planned);
+  if (others.length > 0 || (needConsent.length > 0 && !request.AskConsent)) {
+    throw joinRefusals([...others, ...needConsent]);
+  }
+  const Lost = planned.lost.filter((data) => !isGivenUp(data, stack, request.StartEmpty));
+  const answer = {
+    ...planned.answer,
+    ...(planned.unconsented && { Lost }),
+    ...(Opening && { Opening }),
+  };
+  const awaitsAnswers = needConsent.length > 0 || hasOtherQuestion(request, answer);
+  return awaitsAnswers ? { ...answer, AwaitsAnswers: true } : answer;
+}
+
+/** The refusals that no answer to a question lifts. */
+function otherRefusals(request: DeployRequest, planned: Planned): FleetError[] {
+  const refusals = planned.refusals.filter((refusal) => refusal !== planned.unconsented);
+  const olderImage = request.DryRun || request.GoesBack ? undefined : behindRefusal(planned.behind);
+  return olderImage ? [...refusals, olderImage] : refusals;
+}
+
+function hasOtherQuestion(request: DeployRequest, answer: DeployAnswer): boolean {
+  if (request.AskBeforeUndo && answer.Undoes) return true;
+  return request.OfferSafe === true && answer.NewImages !== undefined && !answer.IsSafe;
 }

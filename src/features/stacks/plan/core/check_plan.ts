@@ -5,7 +5,7 @@
 import { FleetError } from "@/src/base/errors.ts";
 import type { DataOnNode } from "@/src/core/control/feature.ts";
 import { haveToldNetworks, portAddressWarnings } from "@/src/core/control/network_settings.ts";
-import type { StackPlan } from "@/src/core/stack/plan/plan.ts";
+import type { ServicePlan, StackPlan } from "@/src/core/stack/plan/plan.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import { proxyOf } from "@/src/model/domains/web_ports.ts";
 import { keptSubnetOf } from "@/src/model/networks/kept_subnets.ts";
@@ -18,7 +18,6 @@ import { outsideUser } from "../../data/core/own_data.ts";
 import { isGivenUp, lostRefusal } from "../../request/lost_data.model.ts";
 import { abandonedVersionAt } from "../../versions/core/abandoned_version.ts";
 import { FirstNodes } from "../../placement/core/first_nodes.ts";
-import { withFirstDomain } from "./first_domain.ts";
 import { takenInAdvance } from "./taken_names.ts";
 import type { CheckContext } from "./check_context.ts";
 import { completePlan } from "./complete_plan.ts";
@@ -28,6 +27,7 @@ import { checkSize } from "../../writes/core/rehearsal.ts";
 import { type RehearsedPlan, rehearsePlan } from "./rehearse_plan.ts";
 import type { StackOriginals } from "../../project_files/core/planned_originals.ts";
 import { undoneWork } from "./undone_work.ts";
+import { lacksMesh } from "@/src/core/orchestrator/dirty.ts";
 
 export interface CheckedPlan {
   readonly plan: StackPlan;
@@ -182,4 +182,20 @@ function withPredictions(view: View, rehearsed: RehearsedPlan, firstNodes: First
     return [Name, kept?.Subnet];
   }));
   return { ...plan, keptSubnets, services, startsProxy };
+}
+
+/**
+ * The proxy reaches containers over the network `ingress`. When a service gets its first domain,
+ * its containers without that network are replaced. This adds that to the plan, because a
+ * comparison of the specs does not show it.
+ * @param after the cluster as it would be after the deployment's writes
+ */
+function withFirstDomain(after: View, plan: ServicePlan): ServicePlan {
+  const service = after.byName("service", plan.name);
+  if (!service || plan.step !== "update" || plan.replaces > 0) return plan;
+  const replaces = [...after.tasksOfService(service.ID)]
+    .filter((task) => task.DesiredState === "running" && lacksMesh(service, task)).length;
+  if (replaces === 0) return plan;
+  const change = { field: "its first domain", before: "", after: "needs the network ingress" };
+  return { ...plan, replaces, changes: [...plan.changes, { ...change, replaces: true }] };
 }

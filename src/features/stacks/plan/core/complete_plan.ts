@@ -27,7 +27,9 @@ import { keepingSubnet } from "./kept_subnets.ts";
 import { dataOf } from "../../records/core/takeover_volumes.ts";
 import { currentDeployment } from "../../versions/model/stack_lookups.ts";
 import { getsCopies, nodeWithOriginals, originalsOn } from "./plan_originals.ts";
-import { takeoverConstraints } from "./takeover_constraints.ts";
+import { hasOneReplica } from "@/src/core/stack/convert/unnamed_volumes.ts";
+import { commonMounts } from "@/src/model/data/task_data.ts";
+import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 
 export interface CompletedPlan {
   readonly plan: StackPlan;
@@ -177,4 +179,32 @@ function newNetwork(
     freed: facts.freedSubnets,
     isAdministrator: !person || person.role === "administrator",
   });
+}
+
+/**
+ * The constraints that tie new services to this node during a takeover, by the name of the service.
+ * Their data is here, and another node can have a volume or folder of the same name.
+ */
+function takeoverConstraints(
+  plan: StackPlan,
+  { request, nodeId }: PlanInput,
+): Map<string, string> {
+  const constraint = `node.id==${nodeId}`;
+  const isTakenOver = (name: string) =>
+    request.Takeover?.Containers.some(({ Service }) => Service === name);
+  const constrained = plan.services.filter(({ name, step, spec }) =>
+    step === "create" && needsConstraint(spec, constraint) && isTakenOver(name)
+  );
+  return new Map(constrained.map(({ name }) => [name, constraint]));
+}
+
+/**
+ * Whether the takeover must tie the service to this node. It must if the service writes to a volume
+ * or folder, or if it has one replica and no constraints of its own.
+ */
+function needsConstraint(spec: ServiceSpec, constraint: string): boolean {
+  const constraints = spec.TaskTemplate?.Placement?.Constraints ?? [];
+  if (!spec.Mode?.Replicated || constraints.includes(constraint)) return false;
+  if (commonMounts(spec.TaskTemplate).some(({ writes }) => writes)) return true;
+  return hasOneReplica(spec) && constraints.length === 0;
 }

@@ -4,20 +4,21 @@ import { rulesOf, rulesOfServices } from "@/src/core/stack/rules.ts";
 import { openPortWarnings } from "@/src/model/domains/open_ports.ts";
 import { keptWarnings } from "@/src/features/domains/model/kept_protection.ts";
 import { domainsOfService } from "@/src/features/domains/model/served_domains.ts";
-import { clusterOf } from "@/src/model/view.ts";
+import { clusterOf, type View } from "@/src/model/view.ts";
 import type { Loss } from "../../data/core/lost_data.ts";
 import { dataChanges } from "../../data/core/data_changes.ts";
 import { findRename } from "../../data/core/renamed_project.ts";
 import { startWithout } from "../../request/lost_data.model.ts";
 import type { FirstNodes } from "../../placement/core/first_nodes.ts";
 import { changedNetworks } from "./changed_networks.ts";
-import { notRestored } from "./not_restored.ts";
 import type { CheckContext } from "./check_context.ts";
 import { appliedPlan } from "./complete_plan.ts";
 import { hasDeployers } from "./untrusted_files.ts";
 import type { RehearsedPlan } from "./rehearse_plan.ts";
 import { olderCopies } from "../../project_files/core/rollback_copies.ts";
 import { undoneChanges } from "../../versions/core/undone_changes.ts";
+import type { Version } from "../../records/model/stack.ts";
+import type { PlannedFile } from "../../writes/core/writes.ts";
 
 /** What the check has found before it lists the warnings. */
 interface Remarks {
@@ -111,4 +112,43 @@ function domainWarnings({ plan, rehearsal: { after, warnings } }: RehearsedPlan)
   });
   // The rehearsal has warned only for the services that change.
   return sentences.filter((sentence) => !warnings.some((warning) => warning.endsWith(sentence)));
+}
+
+/**
+ * Warns of the secrets, configs and images that a rollback to a version of a stack does not bring
+ * back. The version's `Parts` list those that it has run with.
+ * @param files the secrets and configs as the rollback plans them
+ */
+function notRestored(
+  view: View,
+  files: readonly PlannedFile[],
+  { Number, Parts, Folder }: Version,
+): string[] {
+  const version = `version ${Number}`;
+  if (!Parts) {
+    return [`only the file of ${version} was kept: its configs and image digests are not restored`];
+  }
+  // Files of the project's folder reach the nodes packed in secrets. These get no warning here.
+  const packedSecrets = Folder?.Paths?.flatMap((path) => path.Parts) ?? [];
+  const warnings: string[] = [];
+  for (const { Kind, Name, ID } of Parts.Files) {
+    const idNow = view.byName(Kind, Name)?.ID ?? ID;
+    if (idNow === ID || packedSecrets.includes(Name)) continue;
+    const getsData = files.some((file) =>
+      file.kind === Kind && file.name === Name && file.data !== undefined
+    );
+    if (getsData) continue;
+    const reason = Kind === "config"
+      ? "it is external, or its old data was removed"
+      : "deploy the old value if the services need it";
+    warnings.push(`${Kind} ${Name} has changed since ${version}, and stays as it is: ${reason}`);
+  }
+  for (const { Name, Image } of Parts.Services) {
+    // An image with a digest, as in `nginx:1@sha256:…`, is restored exactly.
+    if (Image.includes("@")) continue;
+    warnings.push(
+      `service ${Name}: ${version} has no digest of ${Image}, so only the tag is restored`,
+    );
+  }
+  return warnings;
 }

@@ -6,18 +6,19 @@ import type { RouteParts } from "@/src/api/routes/parts.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { networkPatterns } from "@/src/core/stack/convert/engine_networks.ts";
 import type { PastedProject } from "@/src/core/stack/load/pasted_project.ts";
-import type { Needs } from "@/src/core/stack/load/unread_files.ts";
+import { neededServices, type Needs } from "@/src/core/stack/load/unread_files.ts";
 import { NETWORK_LABEL } from "@/src/model/networks/network.ts";
 import { checkGateOpen } from "@/src/model/upgrade/gate.ts";
-import type { DeployRequest } from "../../request/request.model.ts";
+import type { DeployRequest, Meaning } from "../../request/request.model.ts";
 import type { Source } from "../../records/model/stack.ts";
 import { IN_PROCESS } from "../../request/compose_reader.handlers.ts";
 import { readAs } from "../../request/read_as.handlers.ts";
 import { currentVersion } from "../../versions/core/history.ts";
 import { withSecretMarks } from "../../versions/model/version_files.ts";
 import type { ComposeReader } from "@/src/api/compose_reader.ts";
-import { parseWithMeaning } from "./check_meaning.ts";
 import { baseVersion, type PlanInput, sourceOf, startingServices } from "../core/plan_input.ts";
+import { digestOf } from "@/src/base/digest.ts";
+import { comparedMeaning } from "@/src/core/stack/load/compared_meaning.ts";
 
 /** The maximum length of a compose file, in characters. Compose files are handwritten and small. */
 const MAX_FILE_CHARS = 1024 * 1024;
@@ -104,4 +105,45 @@ async function engineNetworks(
   } catch {
     return [];
   }
+}
+
+/** The files do not give the stack that the client has read. It then sends them in another form. */
+export class OtherMeaningError extends FleetError {
+  constructor(stack: string, options?: ErrorOptions) {
+    const sentence =
+      `the files of ${stack} mean something else away from their folder: send them as one merged file`;
+    super("invalid", sentence, options);
+  }
+}
+
+/**
+ * Compares the manager's parse of the person's files with the digest of what the client has read.
+ * Away from their folder the files can mean something else, as when a variable was left out to keep
+ * it secret. Returns the result of `parse` if it describes the same stack as the client has read.
+ * @param meaning the client's digest, with the services and configs that the digest covers
+ * @param starting the services that the request starts; undefined means all
+ * @param parse parses the request's files. The services in its argument must have their env files.
+ * @throws OtherMeaningError
+ */
+async function parseWithMeaning(
+  stack: string,
+  meaning: Meaning,
+  starting: Needs | undefined,
+  parse: (needs: Needs) => Promise<PastedProject>,
+): Promise<PastedProject> {
+  let parsed: PastedProject;
+  let text: string;
+  try {
+    // The version must have the files of all these services, because an edit may start them later.
+    parsed = await parse({ services: meaning.Services, noDeps: true });
+    text = comparedMeaning(stack, parsed.file, meaning.Configs);
+  } catch (cause) {
+    // The client has parsed the same project, so this failure comes from the form that it has sent.
+    throw new OtherMeaningError(stack, { cause });
+  }
+  const hasAllFiles = neededServices(parsed.file, starting)
+    .every((key) => meaning.Services.includes(key));
+  const digest = await digestOf(text);
+  if (!hasAllFiles || digest !== meaning.Digest) throw new OtherMeaningError(stack);
+  return parsed;
 }

@@ -8,8 +8,11 @@ import { printableSentence } from "@/src/base/printable.ts";
 import { repositoryOf } from "@/src/model/images/registry_login.ts";
 import type { CheckResult } from "../core/check_results.ts";
 import type { Check, Registries } from "./check_input.ts";
-import { readDigestsIfTagExists } from "./read_digests.ts";
 import { readVersions, type Source } from "./read_versions.ts";
+import type { RemoteRepository } from "@/src/model/images/remote_image.ts";
+import { versionIn } from "../core/image_facts.ts";
+import { platformsOf, tagOf } from "../core/watched_services.ts";
+import { ifGone, readImage } from "./read_image.ts";
 
 const MAX_REASON_CHARS = 300;
 /** The errors with which a registry may refuse a login. */
@@ -103,4 +106,52 @@ function failureReason(image: string, error: unknown): string {
   const message = printableSentence(messageOf(error)).slice(0, MAX_REASON_CHARS).toWellFormed();
   if (kindOf(error) !== "unauthorized") return message;
   return `${message}: store a login with fleet registry login ${registry}`;
+}
+
+/** Like {@link readDigests}, but returns the error as `notFound` if the registry lacks the tag. */
+async function readDigestsIfTagExists(
+  remote: RemoteRepository,
+  check: Check,
+  result: CheckResult,
+): Promise<{ isScarce: boolean; notFound?: unknown }> {
+  try {
+    return { isScarce: await readDigests(remote, check, result) };
+  } catch (error) {
+    if (kindOf(error) !== "not-found") throw error;
+    return { isScarce: false, notFound: error };
+  }
+}
+
+/**
+ * Asks a registry which image a tag names now. Registries such as Docker Hub limit pulls, and
+ * reading an image's manifest counts as a pull. So each image is read once, and none while the
+ * remaining pulls are "scarce". Adds to `result` the digest that the tag has now. If a service runs
+ * another one, it also adds the platforms and versions of both images, unless an earlier check has
+ * read them.
+ * @returns whether the registry has few pulls left
+ */
+async function readDigests(
+  remote: RemoteRepository,
+  { view, image, users }: Check,
+  result: CheckResult,
+): Promise<boolean> {
+  const { digest: newest, isScarce } = await remote.head(tagOf(image));
+  result.newest = newest;
+  const behind = users.filter(({ digest, wantsDigests }) => wantsDigests && digest !== newest);
+  if (behind.length === 0) return isScarce;
+  const known = view.get("tag", image)?.Digests ?? [];
+  // A stored digest has `Platforms` once its image was read.
+  const unread = [...new Set([newest, ...behind.map(({ digest }) => digest)])]
+    .filter((digest) => !known.some(({ Digest, Platforms }) => Digest === digest && Platforms));
+  if (isScarce && unread.length > 0) {
+    result.isDeferred = true;
+    return true;
+  }
+  const platforms = behind.flatMap(({ service }) => platformsOf(view, service));
+  for (const digest of unread) {
+    const content = await readImage(remote, digest, platforms).catch(ifGone);
+    const version = content?.settings && versionIn(repositoryOf(image).name, content.settings);
+    result.contents.set(digest, { Platforms: content?.Platforms ?? [], ...version });
+  }
+  return isScarce;
 }

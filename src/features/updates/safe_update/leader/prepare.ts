@@ -6,12 +6,12 @@ import { FleetError } from "@/src/base/errors.ts";
 import { followsCompose } from "@/src/model/stacks/compose_labels.ts";
 import type { Service } from "@/src/model/services/service.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
-import { cleanPath } from "@/src/model/data/task_data.ts";
+import { cleanPath, commonMounts, isDataName, nameBatches } from "@/src/model/data/task_data.ts";
 import { type JobLink, onAllNodes } from "@/src/features/volumes/jobs/job_link.calls.ts";
 import { lacksConsent, roomPlan } from "@/src/features/volumes/replace/model/old_data_words.ts";
 import { replaceOnNodes } from "@/src/features/volumes/replace/calls/replace_steps.ts";
 import { comingSpecs } from "../../job/model/held_deployment.ts";
-import { servicesOf } from "../../job/core/records.ts";
+import { liveTasks, servicesOf } from "../../job/core/records.ts";
 import { heldImage, imagePull } from "@/src/features/stacks/images/model/early_pull.ts";
 import { isRollback, type OldVersion } from "../../job/model/update.ts";
 import {
@@ -20,11 +20,12 @@ import {
   type Run,
   sharesToRestore,
 } from "../../job/update_run.leader.ts";
-import { checkMounts } from "./check_mounts.ts";
 import { observeOldVersion } from "../../trial/leader/old_version.ts";
 import { ENGINE_IMAGE_CALLS } from "@/src/features/stacks/images/model/engine_image_calls.ts";
+import { DATA_CALLS } from "@/src/features/volumes/jobs/data_calls.model.ts";
 
 const PULL_MS = 30 * 60_000;
+const CHECK_MS = 60_000;
 
 /**
  * Returns how the old version's ports answer, which the new version must match. A rollback compares
@@ -96,4 +97,41 @@ async function pullOnNode(
   const call = ENGINE_IMAGE_CALLS["update-image"];
   const paths = await callWithin(link, { nodeId, limitMs: PULL_MS }, call, args);
   return paths.map(cleanPath);
+}
+
+/** The names of the volumes and the paths of the folders that a service mounts. */
+function sourcesOf({ TaskTemplate }: ServiceSpec): string[] {
+  const sources = (TaskTemplate?.ContainerSpec?.Mounts ?? []).map(({ Source = "" }) => Source);
+  return [...commonMounts(TaskTemplate).map(({ name }) => name), ...sources.filter(isDataName)];
+}
+
+/**
+ * Before a safe update stops an app, the app's nodes test that its volumes and folders still
+ * respond. A network mount can hang while the running app goes on working. With a mount that hangs,
+ * neither the new version nor the old one could start again.
+ * @throws FleetError that names the node and the mount
+ */
+async function checkMounts(run: Run, specs: readonly ServiceSpec[]): Promise<void> {
+  await onAllNodes(run, mountsByNode(run, specs), async ({ nodeId, sources }, link) => {
+    for (const names of nameBatches(sources)) {
+      await callWithin(link, { nodeId, limitMs: CHECK_MS }, DATA_CALLS["data-mounts"], { names });
+    }
+  });
+}
+
+/** For each node with a task of the stack, what the task's service mounts now or with `specs`. */
+function mountsByNode(
+  { store, stack }: Run,
+  specs: readonly ServiceSpec[],
+): { nodeId: string; sources: string[] }[] {
+  const byNode = new Map<string, string[]>();
+  for (const service of servicesOf(store, stack)) {
+    const nextSpecs = specs.filter(({ Name }) => Name === service.Spec.Name);
+    const sources = [service.Spec, ...nextSpecs].flatMap(sourcesOf);
+    if (!sources[0]) continue;
+    for (const { NodeID = "" } of liveTasks(store, service)) {
+      byNode.set(NodeID, [...byNode.get(NodeID) ?? [], ...sources]);
+    }
+  }
+  return [...byNode].map(([nodeId, sources]) => ({ nodeId, sources: [...new Set(sources)] }));
 }

@@ -2,7 +2,7 @@
  * Runs on a node during a safe update, when the leader asks: it sends a test request to a port of a
  * container, and reads the end of a container's log.
  */
-import type net from "node:net";
+import net from "node:net";
 import tls from "node:tls";
 import { textFrom } from "@/src/adapters/docker/container_text.ts";
 import { type EngineApi, engineGet } from "@/src/adapters/docker/engine.ts";
@@ -11,7 +11,8 @@ import { readLogFrames } from "@/src/base/log_frames.ts";
 import type { Probe } from "../../job/model/update.ts";
 import { printable } from "@/src/base/printable.ts";
 import { lastWholeLines } from "@/src/model/containers/output_lines.ts";
-import { connectAsProbe } from "./probe_connection.ts";
+import { once } from "node:events";
+import { PROBE_PORTS } from "@/src/model/networks/probe_ports.ts";
 
 const CONNECT_MS = 2_000;
 const ANSWER_MS = 10_000;
@@ -27,6 +28,9 @@ const SEARCHED_CHARS = 4_096;
  */
 const PROBE_LINE = /"fleet"|"GET \S+ HTTP\/1\.1" \d{3} (-|\d+)$/;
 const STATUS_BYTES = "HTTP/1.1 200".length;
+/** A source port can be in use by a server of the node, or by a recent probe. */
+const MAX_TRIES = 8;
+const PORT_IS_TAKEN = ["EADDRINUSE", "EADDRNOTAVAIL"];
 
 const inspect = (engine: EngineApi, id: string, signal: AbortSignal): Promise<Inspection> =>
   engineGet(engine, `/containers/${encodeURIComponent(id)}/json`, signal);
@@ -119,4 +123,42 @@ export async function lastLines(
   const lines = allLines.filter((line, index) => line.trim() && line !== allLines[index - 1]);
   const shown = textFrom(container, lines.join("\n"), { maxChars: SEARCHED_CHARS, hasLines: true });
   return lastWholeLines(shown.split("\n").slice(-LOG_LINES), LOG_CHARS).join("\n");
+}
+
+let probeCount = 0;
+
+/**
+ * Opens a TCP connection from one of the source ports that a closed app still accepts.
+ * @throws Error if the connection is refused, or the signal comes first
+ */
+async function connectAsProbe(
+  host: string,
+  port: number,
+  signal: AbortSignal,
+): Promise<net.Socket> {
+  const { first, last } = PROBE_PORTS;
+  for (let tries = 0; tries < MAX_TRIES; tries++) {
+    const localPort = first + probeCount++ % (last - first + 1);
+    try {
+      return await connect({ host, port, localPort }, signal);
+    } catch (error) {
+      const { code = "" } = error as { code?: string };
+      // Only root may use these ports, and only root can close an app.
+      if (code === "EACCES") break;
+      if (!PORT_IS_TAKEN.includes(code)) throw error;
+    }
+  }
+  return await connect({ host, port }, signal);
+}
+
+async function connect(options: net.TcpNetConnectOpts, signal: AbortSignal): Promise<net.Socket> {
+  // An error without a listener would end the process. Later readers see the socket close.
+  const socket = net.connect(options).on("error", () => {});
+  try {
+    await once(socket, "connect", { signal });
+    return socket;
+  } catch (error) {
+    socket.destroy();
+    throw error;
+  }
 }

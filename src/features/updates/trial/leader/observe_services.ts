@@ -10,8 +10,7 @@ import { type Finding, RESULT_OF_ANSWER } from "@/src/features/stacks/records/mo
 import { servicesOf, withNetworkIds } from "../../job/core/records.ts";
 import type { Run } from "../../job/update_run.leader.ts";
 import { servingTask } from "../probes.core.ts";
-import { portsOfTask } from "./probe_containers.ts";
-import { probeDomains, repeatProbes } from "./repeat_probes.ts";
+import { portsOfTask, probeDomains, repeatProbes } from "./probe_containers.ts";
 
 /** The state of one service at one poll. */
 export interface Observation {

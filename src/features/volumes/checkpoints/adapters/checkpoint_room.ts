@@ -5,11 +5,13 @@ import { asideBytesOn } from "../../set_aside/adapters/entries.ts";
 import type { Entry } from "./checkpoint_entries.ts";
 import type { LocalVolume } from "../../inventory/adapters/engine_volumes.ts";
 import { diskUsage } from "../../disks/adapters/folders.ts";
-import { diskOf, zoneOf } from "../../disks/adapters/path_facts.ts";
+import { diskOf, nearestFolder, zoneOf } from "../../disks/adapters/path_facts.ts";
 import { workParentsOutside } from "../../disks/adapters/work_folders.ts";
-import { canClone } from "./can_clone.ts";
 import { measureRooms, type Room } from "./measure_room.ts";
 import { roomText } from "../../disks/room_text.model.ts";
+import { clonesIn } from "../../disks/adapters/clone_trial.ts";
+import { areasOf } from "../../replace/adapters/areas.ts";
+import { OpenFolder } from "../../disks/adapters/open_folder.ts";
 
 export interface CheckpointParent {
   /** The folder that takes the checkpoint. */
@@ -85,4 +87,24 @@ async function noRoom(
     "invalid",
     `a checkpoint of ${titles}${where} ${room}: make room, or leave data out with fleet stack update --exclude`,
   );
+}
+
+/**
+ * Whether the file system can clone (reflink) all the data into `parent`, so that a checkpoint
+ * takes no room. It tries that with a small file.
+ */
+export async function canClone(
+  data: readonly LocalVolume[],
+  parent: string,
+  signal: AbortSignal,
+): Promise<boolean> {
+  // The data can have other mounts inside it. `areasOf` lists each of them beside the data's own
+  // folder, and all must allow a clone.
+  const targets = data.map(({ name, folder }) => ({ name, path: folder, from: folder }));
+  for (const { path } of await areasOf({ targets, keptLinks: [] }, signal)) {
+    using folder = OpenFolder.at(nearestFolder(path));
+    // Btrfs clones no file with the attribute `+C` into a folder without it.
+    if (folder.isNoCow || diskOf(path) !== diskOf(parent)) return false;
+  }
+  return await clonesIn(parent);
 }

@@ -7,9 +7,8 @@ import { noteFreeze } from "@/src/adapters/docker/freeze_times.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { exists } from "../../disks/adapters/folders.ts";
 import { FileLease } from "./file_lease.ts";
-import { freeze, isFrozen, setFrozen } from "./freezer.ts";
+import { freeze, freezerValue, isFrozen, setFrozen } from "./freezer.ts";
 import { readShimWork, type RuncContainer, type ShimWork } from "./runc_container.ts";
-import { startThawGuard } from "./thaw_guard.ts";
 
 /** How long a freeze waits for a running health check, whose timeout would go on meanwhile. */
 const CHECK_WAIT_MS = 10_000;
@@ -21,6 +20,13 @@ const FREEZE_TIMEOUT_MS = 10_000;
 const REQUEST_POLL_MS = 500;
 /** runc's commands that end a freeze. All others, such as `exec`, wait for its end. */
 const URGENT_COMMANDS = ["kill", "delete", "pause", "resume", "update", "checkpoint"];
+/**
+ * The arguments are pairs of a value and a file. The input ends only with the agent. A service
+ * manager then signals all processes of the service, which must not end this one before its work.
+ */
+const SCRIPT = `trap '' HUP INT TERM
+read -r _
+while [ $# -gt 0 ]; do echo "$1" >"$2"; shift 2; done`;
 
 export interface FreezeTarget extends RuncContainer {
   readonly name: string;
@@ -145,3 +151,38 @@ const interrupted = ({ name }: FreezeTarget): FleetError =>
 
 const cannotFreeze = ({ name }: FreezeTarget, why: string): FleetError =>
   new FleetError("unavailable", `container ${name} cannot be frozen, because ${why}: try again`);
+
+/**
+ * Starts a small process that thaws cgroups if the agent dies during their freeze. It thaws nothing
+ * once it is disposed. It shares the `leases`, so requests that wait for them go on only after the
+ * thaw.
+ */
+function startThawGuard(
+  freezerFiles: readonly string[],
+  leases: readonly FileLease[],
+): AsyncDisposable {
+  const thaws = freezerFiles.flatMap((file) => [freezerValue(file, false), file]);
+  const command = new Deno.Command("sh", {
+    args: ["-c", SCRIPT, "fleet-thaw-guard", ...thaws],
+    stdin: "piped",
+    stdout: "null",
+    stderr: "null",
+    // Signals to the agent's process group must not reach the guard.
+    detached: true,
+  });
+  for (const lease of leases) lease.setInherited(true);
+  try {
+    const guard = command.spawn();
+    return { [Symbol.asyncDispose]: () => dismiss(guard) };
+  } finally {
+    for (const lease of leases) lease.setInherited(false);
+  }
+}
+
+async function dismiss(guard: Deno.ChildProcess): Promise<void> {
+  try {
+    guard.kill("SIGKILL");
+  } catch { /* Somebody else has killed it. */ }
+  await guard.status;
+  await guard.stdin.close().catch(() => {});
+}

@@ -5,7 +5,6 @@
 import { timeText } from "@/src/model/meta.ts";
 import type { View } from "@/src/model/view.ts";
 import type { MoveResult, Volume } from "@/src/model/data/volume.ts";
-import type { MoveContext } from "./move_context.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
 import { storedSentence } from "../../inventory/core/volume_records.ts";
 import { maybeMoveHome } from "./project_moves.ts";
@@ -15,6 +14,10 @@ import { jobOfSource, type MoveJob, movesOfStack } from "../move_job.model.ts";
 import { putJob } from "@/src/core/control/jobs.ts";
 import type { Transaction } from "@/src/core/store/transaction.ts";
 import { reserve, withoutReservation } from "../../jobs/core/reservations.ts";
+import type { ControlContext } from "@/src/core/control/context.ts";
+
+/** What the start and the end of a move need. A request has it, and so has a loop of the leader. */
+export type MoveContext = Pick<ControlContext, "tx" | "nowMs" | "newId">;
 
 export interface MoveEnd {
   readonly id: string;

@@ -2,10 +2,9 @@
  * Predicts what the move of a stack means for its services without data. Under Compose's rules they
  * run on the project's node, so they follow if that node becomes the target.
  */
-import type { MoveContext } from "./move_context.ts";
+import { endMove, type MoveContext } from "./move_ends.ts";
 import { Transaction } from "@/src/core/store/transaction.ts";
 import { type Node, nodeName } from "@/src/model/nodes/node.ts";
-import { endMove } from "./move_ends.ts";
 import { maybeMoveHome } from "./project_moves.ts";
 import { straysOf } from "@/src/core/scheduler/gathering.ts";
 import { isAllowedOn } from "@/src/core/scheduler/project_home.ts";

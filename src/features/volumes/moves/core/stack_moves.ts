@@ -3,7 +3,7 @@
  * services that go to the target are "followers".
  */
 import { FleetError } from "@/src/base/errors.ts";
-import type { MoveContext } from "./move_context.ts";
+import type { MoveContext } from "./move_ends.ts";
 import { find } from "@/src/core/control/lookup.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
 import { serviceOfSlot } from "@/src/core/data/location/task_data.ts";

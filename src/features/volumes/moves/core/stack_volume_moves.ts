@@ -1,6 +1,6 @@
 /** Starts the move of a stack's volumes and folders: one job, with a source for each node. */
 import { FleetError, messageOf } from "@/src/base/errors.ts";
-import type { MoveContext } from "./move_context.ts";
+import { type MoveContext, storeMove } from "./move_ends.ts";
 import { companions } from "@/src/core/data/failover/companions.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { Transaction } from "@/src/core/store/transaction.ts";
@@ -16,7 +16,6 @@ import { recordOfProject } from "@/src/model/stacks/project_home.ts";
 import type { View } from "@/src/model/view.ts";
 import { reservedMove } from "@/src/core/data/jobs/reservation.ts";
 import { type MoveJob, movesOfStack, type MoveSource } from "../move_job.model.ts";
-import { storeMove } from "./move_ends.ts";
 import { putJob } from "@/src/core/control/jobs.ts";
 import { timeText } from "@/src/model/meta.ts";
 import { compareText } from "@/src/base/compare_text.ts";

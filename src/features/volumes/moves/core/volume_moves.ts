@@ -8,7 +8,7 @@ import type { MoveCause, VolumeMove } from "@/src/model/data/volume.ts";
 import { companions } from "@/src/core/data/failover/companions.ts";
 import { moveTarget, whyNoMoveTarget } from "@/src/core/data/jobs/move_targets.ts";
 import { nameOfNode, nameOfPlace } from "@/src/core/data/waits/phrases.ts";
-import type { MoveContext } from "./move_context.ts";
+import { type MoveContext, storeMove } from "./move_ends.ts";
 import type { ControlArgs } from "@/src/core/control/methods.ts";
 import { choosePlace, findVolume } from "../../inventory/core/volume_records.ts";
 import { checkNoReaderLeft } from "./left_readers.ts";
@@ -21,7 +21,6 @@ import {
 } from "./move_checks.ts";
 import { checkNoOtherApp } from "../../inventory/core/inner_folders.ts";
 import { moveOf } from "../move_job.model.ts";
-import { storeMove } from "./move_ends.ts";
 
 type MoveRequest = ControlArgs<"volume.move"> & {
   /** Given for the move of a drain, and for an app's return to its home. */

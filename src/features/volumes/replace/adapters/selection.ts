@@ -6,12 +6,11 @@ import { FleetError } from "@/src/base/errors.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import { LOST_AND_FOUND } from "../../disks/adapters/folders.ts";
 import type { Area } from "./areas.ts";
-import type { Entry, Folders } from "./entries.ts";
+import { type Entry, folderFacts, type Folders } from "./entries.ts";
 import { HashSet } from "./hash_set.ts";
 import { isMountPoint } from "../../disks/adapters/path_facts.ts";
 import { bytePath, isStrictlyWithin, isWithin, textPath } from "../../disks/adapters/byte_paths.ts";
 import type { Source } from "./source.ts";
-import { WantedPaths } from "./wanted_paths.ts";
 
 /** To bound memory, each hard link of a smaller file counts as a file of its own. */
 const MIN_LINKED_BYTES = 256 * 1024;
@@ -122,4 +121,48 @@ function mountIsNoFolder(path: string): FleetError {
     "invalid",
     `${path} has a mount, but is no folder in the new data: unmount that first`,
   );
+}
+
+/**
+ * Shortens a list of files to fetch. A folder of which nothing is left out is named once, in place
+ * of all paths inside it. Builds the shortest list of paths from a listing that has each folder
+ * before its entries.
+ */
+class WantedPaths {
+  readonly #wanted: string[] = [];
+  readonly #partial: Folders = {};
+  /** The folders around the current entry, with the index in `#wanted` at which each begins. */
+  readonly #openFolders: { folder: Entry; firstWanted: number }[] = [];
+
+  /** Closes the folders that the listing has left when it reaches `path`. */
+  advanceTo(path: string): void {
+    const open = this.#openFolders;
+    while (open.length > 0 && !isStrictlyWithin(path, open.at(-1)!.folder.path)) {
+      this.#closeFolder();
+    }
+  }
+
+  addFolder(folder: Entry): void {
+    this.#openFolders.push({ folder, firstWanted: this.#wanted.length });
+  }
+
+  addFile(path: string): void {
+    this.#wanted.push(path);
+  }
+
+  /** The current entry is not fetched, so no folder around it can be fetched whole. */
+  leaveOut(): void {
+    for (const { folder } of this.#openFolders) this.#partial[folder.path] ??= folderFacts(folder);
+  }
+
+  finish(): { readonly wanted: readonly string[]; readonly partial: Folders } {
+    while (this.#openFolders.length > 0) this.#closeFolder();
+    return { wanted: this.#wanted, partial: this.#partial };
+  }
+
+  /** The path of a whole folder takes the place of all paths inside it. */
+  #closeFolder(): void {
+    const { folder, firstWanted } = this.#openFolders.pop()!;
+    if (!this.#partial[folder.path]) this.#wanted.splice(firstWanted, Infinity, folder.path);
+  }
 }
