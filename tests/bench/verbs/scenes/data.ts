@@ -102,7 +102,7 @@ export const LOST_MACHINE: Scene = {
     { fleet: "volume use-copy --yes copied" },
     { fleet: "volume reset lost" },
     { run: "fleet lab start --name $LAB h2", on: "outside" },
-    { run: "eventually 'fleet volume ls | grep shop_rows@'" },
+    { run: "eventually 'fleet volume ls | grep shop_rows@.*h2'" },
     { fleet: "stack home --yes shop" },
     { run: "fleet stack standby --off shop; fleet service rm --yes copied lost" },
     { run: `eventually '[ -z "$(docker ps -aq -f name=copied)" ]'` },

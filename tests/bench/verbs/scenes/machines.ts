@@ -22,9 +22,8 @@ export const NODES: Scene = {
     { fleet: "network wireguard on" },
     { fleet: "network wireguard status", reads: true, mayReport: true },
     { fleet: "network wireguard off --yes" },
-    { run: "fleet network create --driver overlay --opt encrypted sealed" },
-    { fleet: "network rotate-keys" },
-    { run: "fleet network rm sealed" },
+    // An encrypted network needs a kernel with ESP, so this is the time until the refusal.
+    { fleet: "network rotate-keys", mayReport: true },
     { fleet: "ca --rotate -q", peer: "docker swarm ca --rotate -q", note: "a new root" },
     { fleet: "node rename h2 second" },
     { fleet: "leave --yes", on: "h2" },
