@@ -1,6 +1,9 @@
 /**
  * Every job is in one of two tiers. CI runs all jobs that this file does not name, so a new test is
  * in CI. A check of safety (data, access, lost requests) must stay there.
+ *
+ * A job of the release tier shows what no scenario test can: the behaviour of a real engine, kernel,
+ * database, browser or older release. A job that only repeats a scenario test does not belong here.
  */
 import { type Job, TEST } from "./job.ts";
 import { simulationJobs } from "./plain_jobs.ts";
@@ -58,8 +61,6 @@ const RELEASE_TESTS: readonly string[] = [
   "home/mistakes",
   // CI has kept subnets in tests/scenario, and takeovers and ejects in stacks/up and stacks/eject.
   "home/real_apps",
-  // CI has these rules in tests/scenario/cluster/notifications_test.ts, and in the tests of problems.
-  "home/alarms",
   // CI has the status in tests/scenario/stacks/status_test.ts.
   "home/grown_cluster",
   // CI has the rules in stored_edits_test.ts, emptied_data_test.ts and transfers_test.ts.
@@ -128,9 +129,8 @@ const RELEASE_TESTS: readonly string[] = [
   // CI has these rules in git_volumes_test.ts, volume_owners_test.ts and shared_replicas_test.ts.
   "repos/kept_volumes",
   "repos/webhook_speed",
-  // CI has the order in virtual time, and a reboot in networks/without_manager.
+  // CI has the history in tests/scenario, without the logs and figures of real containers.
   "services/history",
-  "services/start_order",
   "services/tracing",
   // CI has the plan, the rules on data and the client's lease in tests/scenario.
   "services/one_off",
@@ -159,7 +159,6 @@ const RELEASE_TESTS: readonly string[] = [
   // CI has the folds with the real SQLite in src/adapters/lone_sqlite.
   "home/lone_sqlite",
   // CI has the rules in tests/scenario, and a real failover in volumes/leases.
-  "home/standby",
   "home/standby_databases",
   "home/standby_faults",
   // CI has these events in the simulator of promises.
