@@ -35,15 +35,14 @@ export type ArrivingPart = Infer<typeof ArrivingPart>;
 /**
  * What a move finds on its target.
  * - `none`: there is no file.
- * - `spare`: the data is as it was sent, and its app has gone on with it elsewhere.
+ * - `spare`: the data is as a move or a last copy sent it, and its app has gone on with it elsewhere.
  * - `unproven`: the same for a project's folder, but a power cut can have hidden a write. So it is
  *   not in the way, and never expires.
- * - `copied`: the data is as its last standby copy had it. It is not in the way, and never expires.
  * - `edited`: a project's text file has an edit, which a move first tries to send to the service.
  * - `unique`: the files may exist nowhere else.
  */
 const PresentData = list(
-  obj({ name: str, state: oneOf(["none", "spare", "unproven", "copied", "edited", "unique"]) }),
+  obj({ name: str, state: oneOf(["none", "spare", "unproven", "edited", "unique"]) }),
 );
 export type PresentData = Infer<typeof PresentData>;
 

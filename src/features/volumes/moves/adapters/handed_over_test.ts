@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { must } from "@/src/adapters/lab_hosts/process.ts";
 import { MOVED_KEPT_MS } from "@/src/model/data/volume.ts";
 import { PatchPair } from "@/tests/support/patch_pair.ts";
-import { keptOn, prune } from "@/tests/support/received_data.ts";
+import { keptOn } from "@/tests/support/received_data.ts";
 import { keyOf } from "../../disks/adapters/own_folder.ts";
 import { makeWorkFolder, newWorkPath } from "../../disks/adapters/work_folders.ts";
 import { noteUnchanged } from "./handed_over.ts";
@@ -54,7 +54,7 @@ for (const [change, command] of Object.entries(CHANGES)) {
     await using home = await homeAfterLastCopy();
     await home.sh(command);
     await home.compare();
-    assert.equal(await home.states(), "unique,copied");
+    assert.equal(await home.states(), "unique,spare");
   });
 }
 
@@ -74,10 +74,10 @@ Deno.test("a write after the comparison is in the way, and a work folder is not"
   await home.compare();
   await home.sh(`${LATER}; echo 2 >file`);
   makeWorkFolder(newWorkPath(`${home.root}/data`));
-  assert.equal(await home.states(), "copied,unique");
+  assert.equal(await home.states(), "spare,unique");
 });
 
-Deno.test("the return sets unchanged data aside for good", async () => {
+Deno.test("the return sets unchanged data aside until it expires, as a move does", async () => {
   await using home = await homeAfterLastCopy();
   const { source } = home.pair;
   const part = home.parts[0]!;
@@ -87,8 +87,8 @@ Deno.test("the return sets unchanged data aside for good", async () => {
   await home.sh(`mkdir -p ${next}; echo moved >${next}/f`);
   const request = { at: new Date(0).toISOString(), parts: [part], sparesUnique: true };
   await source.received.adoptAll("replace", "incoming", request, signal);
-  await prune(source);
+  assert.deepEqual((await keptOn(source)).map(({ reason }) => reason), ["moved"]);
   await source.expireMoved(Date.now() + 2 * MOVED_KEPT_MS, [], signal);
   assert.equal(Deno.readTextFileSync(`${part.name}/f`), "moved\n");
-  assert.deepEqual((await keptOn(source)).map(({ reason }) => reason), ["replaced"]);
+  assert.deepEqual(await keptOn(source), []);
 });

@@ -24,7 +24,7 @@ export async function judgePresentData(
   if (!await hasFile(areas.filter(({ isReadOnly }) => !isReadOnly), signal)) return "none";
   if (!sent) return "unique";
   const state = await stateSinceSent(ownFolder, name, path);
-  if (state === "unchanged") return sent.isCopied ? "copied" : "spare";
+  if (state === "unchanged") return "spare";
   // Most drains are for a reboot, after which the app must still return to its project.
   const hasStayed = !!sent.stayingBirth && sent.stayingBirth === birthOf(await Deno.stat(path));
   return state === "unproven" && hasStayed ? "unproven" : "unique";
