@@ -81,8 +81,8 @@ Deno.test("up -d fails if a container cannot start, but not if it crashes", asyn
     const [line, image, code, said] of [
       ["up -d", "crashes", 0, /work-app-1 exited with code 4: see "fleet compose logs app"/],
       ["up --wait", "crashes", 1, /non-zero exit \(4\)/],
-      ["up -d", "missing", 1, /work-app-1 does not start: No such image/],
-      ["up", "missing", 1, /work-app-1 does not start: No such image/],
+      ["up -d", "missing", 1, /work-app-1 does not start; No such image/],
+      ["up", "missing", 1, /work-app-1 does not start; No such image/],
       ["up", "crashes", 0, /^app-1 exited with code 4\n/],
     ] as const
   ) {

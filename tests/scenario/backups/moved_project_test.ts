@@ -118,6 +118,7 @@ Deno.test("the restore of a moved folder takes the app's snapshots of its old pa
   ];
   const backend = {
     read: (select: (view: View) => unknown) => Promise.resolve({ value: select(store) }),
+    watch: () => () => {},
     exchange: () =>
       Promise.resolve(answerConnection(resultLines(() => Promise.resolve(snapshots)))),
   } as unknown as Backend;
