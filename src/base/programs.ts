@@ -142,7 +142,7 @@ export const PROGRAMS: readonly Program[] = [
     name: "rsync",
     packages: packaged("rsync"),
     users: ["agent"],
-    without: "safe updates can make no checkpoint of an app's data",
+    without: "a machine with an old ZFS, or without GNU's cp, cannot move or restore data",
     optional: true,
   },
   {

@@ -1,13 +1,13 @@
 import { must } from "@/src/adapters/lab_hosts/process.ts";
 import { messageOf } from "@/src/base/errors.ts";
 import { silentLogger } from "@/src/base/log.ts";
-import { Mirrors } from "@/src/features/volumes/checkpoints/adapters/mirror.ts";
 import { NodeVolumes } from "@/src/features/volumes/node_volumes/node_volumes.adapters.ts";
 import { OneContainer, withBackups } from "../support/backup_node.ts";
 import { withFolder } from "../support/changing_trees.ts";
 import { printTable, timed } from "./figures.ts";
 import { PatchPair } from "../support/patch_pair.ts";
-import { startInnerHelper } from "../support/inner_helper.ts";
+import { startInnerHelper } from "@/tests/support/inner_helper.ts";
+import { LocalCopy } from "@/src/features/volumes/patch/adapters/agent/local_copy.ts";
 
 const FILES = Number(Deno.env.get("FILES") ?? 150_000);
 /** Names some of the rows, such as `backup,move`. */
@@ -70,14 +70,13 @@ export function run(): Promise<void> {
         pause();
         return act().finally(() => (resume(), engine.running = true));
       };
-      const [to, mirrors] = [`${cwd}/target`, new Mirrors()];
+      const to = `${cwd}/target`;
       const target = new NodeVolumes(new OneContainer(to), to, silentLogger, startInnerHelper);
       const pair = new PatchPair({ source: "", target: to, nodes: { source: volumes, target } });
-      const mirror = async (isLive: boolean) => {
-        await mirrors.pass(others.map((from, i) => ({ from, to: `${to}/${i}` })), {
-          isLive,
-          signal,
-        });
+      const parts = others.map((from, i) => ({ from, to: `${to}/${i}` }));
+      await using checkpoint = new LocalCopy(startInnerHelper, root, parts);
+      const pass = async (isLive: boolean) => {
+        await checkpoint.pass({ isLive, signal });
         await must(["sync", "-f", to]);
       };
       const works: Record<string, Work> = {
@@ -85,8 +84,7 @@ export function run(): Promise<void> {
           backups.readAhead(backup, signal).then((parent) => () =>
             backups.save(backup, "freeze", parent, signal)
           ),
-        checkpoint: () =>
-          mirror(true).then(() => mirror(true)).then(() => stopped(() => mirror(false))),
+        checkpoint: () => pass(true).then(() => pass(true)).then(() => stopped(() => pass(false))),
         copy: () => Promise.resolve(() => pair.copy(names)),
         move: () => pair.patch(names, "use").then(() => stopped(() => pair.patch(names, "unused"))),
       };

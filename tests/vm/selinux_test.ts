@@ -67,7 +67,7 @@ needing("micromamba").test("data arrives under SELinux, with its folder's label"
       const plain = await machine.run("rsync -aX /srv/source/ /srv/plain");
       assert.match(plain.stderr, /removexattr.*security\.selinux.* failed/);
 
-      const sources = { rsync: "/srv/source", restic: `${share}/source`, patch: "/srv/source" };
+      const sources = { local: "/srv/source", restic: `${share}/source`, patch: "/srv/source" };
       for (const [way, source] of Object.entries(sources)) {
         await t.step(`by ${way}`, async () => {
           const script = `set -e

@@ -6,16 +6,21 @@ import { Restic } from "@/src/features/backups/repository/adapters/restic.ts";
 import { restorePaths } from "@/src/features/backups/restore/adapters/restore_paths.ts";
 import { foldersOf } from "@/src/features/volumes/replace/adapters/entries.ts";
 import { moveIn } from "@/src/features/volumes/replace/adapters/swap_entries.ts";
-import { copyFolder } from "@/src/features/volumes/transfer/adapters/local_rsync.ts";
+import { LocalCopy } from "@/src/features/volumes/patch/adapters/agent/local_copy.ts";
+import { startInnerHelper } from "../../support/inner_helper.ts";
 import { PatchPair } from "../../support/patch_pair.ts";
 
 const { signal } = new AbortController();
 
 /** Each returns the fetched tree. */
 const WAYS: Readonly<Record<string, (source: string, work: string) => Promise<string>>> = {
-  /** As for a checkpoint, or a move from a node of 0.6.0. */
-  async rsync(source, work) {
-    await copyFolder(source, `${work}/next`, { signal });
+  /** As for a checkpoint or a clone. */
+  async local(source, work) {
+    await using copy = new LocalCopy(startInnerHelper, work, [{
+      from: source,
+      to: `${work}/next`,
+    }]);
+    await copy.pass({ isLive: false, signal });
     return `${work}/next`;
   },
   async restic(source, work) {

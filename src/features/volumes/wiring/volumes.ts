@@ -115,6 +115,7 @@ export class OwnVolumes {
     clearInterval(this.#expiry);
     this.#endWatch();
     await this.#patches.close();
+    await this.#checkpoints.close();
     await this.volumes.close();
   }
 

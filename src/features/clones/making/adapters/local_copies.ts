@@ -3,14 +3,14 @@
  * from another node would, so the same adoption puts it in place.
  */
 import { basename, dirname } from "node:path";
-import { requireProgram } from "@/src/base/installed.ts";
 import type { Meet } from "@/src/features/backups/save/adapters/shared_moment.ts";
 import { canClone } from "@/src/features/volumes/checkpoints/adapters/checkpoint_room.ts";
-import { Mirrors } from "@/src/features/volumes/checkpoints/adapters/mirror.ts";
-import { copyTree, diskUsage, flush } from "@/src/features/volumes/disks/adapters/folders.ts";
+import { diskUsage, flush } from "@/src/features/volumes/disks/adapters/folders.ts";
 import { SINGLE_FILE } from "@/src/features/volumes/disks/adapters/own_folder.ts";
 import { diskOf, isDirectory, realPath } from "@/src/features/volumes/disks/adapters/path_facts.ts";
 import type { NodeVolumes } from "@/src/features/volumes/node_volumes/node_volumes.adapters.ts";
+import { LocalCopy } from "@/src/features/volumes/patch/adapters/agent/local_copy.ts";
+import type { LocalPart } from "@/src/features/volumes/patch/adapters/jobs.ts";
 import { prepareLanding } from "@/src/features/volumes/receive/adapters/landings.ts";
 import { checkSpace } from "@/src/features/volumes/receive/adapters/space.ts";
 
@@ -21,13 +21,6 @@ const LIVE_PASSES = 2;
 interface Pair {
   readonly from: string;
   readonly name: string;
-}
-
-interface Copy {
-  readonly from: string;
-  readonly to: string;
-  /** Whether the file system lets the copy share the original's blocks. */
-  readonly clones: boolean;
 }
 
 /** @throws FleetError unavailable with the fact `lacksRoom` */
@@ -61,34 +54,23 @@ export async function copyAtOneMoment(
   { pairs, meet }: { readonly pairs: readonly Pair[]; readonly meet: Meet | undefined },
   caller: AbortSignal,
 ): Promise<void> {
-  requireProgram("rsync");
   await checkRoomForCopies(volumes, pairs, caller);
   const names = pairs.map(({ name }) => name);
   await volumes.received.stores.withLocks(names, "incoming", caller, async (signal) => {
-    const copies: Copy[] = [];
-    for (const pair of pairs) copies.push(await prepareCopy(volumes, pair, signal));
-    const folders = copies.filter(({ from }) => isDirectory(from));
-    const files = copies.filter((copy) => !folders.includes(copy));
-    const mirrors = new Mirrors();
-    const lastPass = async (frozen: AbortSignal): Promise<void> => {
-      await mirrors.pass(folders, { isLive: false, signal: frozen });
-      for (const file of files) await copyFile(file);
-    };
-    try {
-      for (let pass = 0; pass < LIVE_PASSES; pass++) {
-        await mirrors.pass(folders, { isLive: true, signal });
-      }
-      await meet?.("ready", signal);
-      await volumes.readAll(
-        pairs.map(({ from }) => from),
-        "freeze",
-        (_, frozen) => Promise.all([lastPass(frozen), meet?.("frozen", frozen)]),
-        signal,
-      );
-    } finally {
-      for (const { to } of folders) mirrors.forget(to);
-    }
-    for (const { to } of copies) await flush(to);
+    const parts: LocalPart[] = [];
+    for (const pair of pairs) parts.push(await prepareCopy(volumes, pair, signal));
+    const own = await volumes.engine.ownFolder(signal);
+    await using copy = new LocalCopy(volumes.startHelper, own, parts);
+    for (let pass = 0; pass < LIVE_PASSES; pass++) await copy.pass({ isLive: true, signal });
+    await meet?.("ready", signal);
+    await volumes.readAll(
+      pairs.map(({ from }) => from),
+      "freeze",
+      (_, frozen) =>
+        Promise.all([copy.pass({ isLive: false, signal: frozen }), meet?.("frozen", frozen)]),
+      signal,
+    );
+    for (const { to } of parts) await flush(to);
   });
 }
 
@@ -96,7 +78,7 @@ async function prepareCopy(
   { data, received: { stores, replacer } }: NodeVolumes,
   { from, name }: Pair,
   signal: AbortSignal,
-): Promise<Copy> {
+): Promise<LocalPart> {
   const source = await data.find(from, signal);
   const context = { stores, replacer, localData: data };
   const { directory } = await prepareLanding(
@@ -105,16 +87,10 @@ async function prepareCopy(
     "incoming",
     signal,
   );
-  return {
-    from: realPath(source.folder),
-    to: `${directory}/next`,
-    clones: await canClone([source], directory, signal),
-  };
-}
-
-/** Received data is always a folder, and a single file lies in a subfolder of it. */
-async function copyFile({ from, to }: Copy): Promise<void> {
-  const path = `${to}/${SINGLE_FILE}/${basename(from)}`;
-  await Deno.mkdir(dirname(path), { recursive: true, mode: 0o700 });
-  await copyTree(from, path);
+  const path = realPath(source.folder);
+  // Received data is always a folder, and a single file lies in a subfolder of it.
+  const next = `${directory}/next`;
+  const to = isDirectory(path) ? next : `${next}/${SINGLE_FILE}/${basename(path)}`;
+  await Deno.mkdir(dirname(to), { recursive: true, mode: 0o700 });
+  return { from: path, to, clones: await canClone([source], directory, signal) };
 }

@@ -3,12 +3,14 @@
  * runs after the app has stopped.
  */
 import { dirname } from "node:path";
-import { FleetError, messageOf } from "@/src/base/errors.ts";
+import { isDeepStrictEqual } from "node:util";
+import { factsOf, FleetError } from "@/src/base/errors.ts";
 import { flushNames } from "../../disks/adapters/flushes.ts";
-import { copyTree, discardTree, DISK_FULL, exists, flush } from "../../disks/adapters/folders.ts";
-import { Mirrors } from "./mirror.ts";
+import { discardTree, exists, flush } from "../../disks/adapters/folders.ts";
+import type { StartHelper } from "../../patch/adapters/agent/helper_process.ts";
+import { LocalCopy } from "../../patch/adapters/agent/local_copy.ts";
 import { stampsOf } from "../../replace/adapters/compare_with_tree.ts";
-import { diskOf, isDirectory, roomAt } from "../../disks/adapters/path_facts.ts";
+import { diskOf, roomAt } from "../../disks/adapters/path_facts.ts";
 import { makeWorkFolder } from "../../disks/adapters/work_folders.ts";
 import { ballastsOf, draftOf, type Entry, markWhole, stampsFileOf } from "./checkpoint_entries.ts";
 
@@ -24,10 +26,16 @@ export interface Draft extends Entry {
 }
 
 export class CheckpointDrafts {
-  readonly #mirrors = new Mirrors();
+  readonly #startHelper: StartHelper;
+  /** One for each update under way. After a restart, the next pass compares all files. */
+  readonly #copies = new Set<LocalCopy>();
+
+  constructor(startHelper: StartHelper) {
+    this.#startHelper = startHelper;
+  }
 
   /** Copies the data while the app runs. @throws FleetError invalid if a disk fills up */
-  async copyLive(drafts: readonly Draft[], signal: AbortSignal): Promise<void> {
+  async copyLive(own: string, drafts: readonly Draft[], signal: AbortSignal): Promise<void> {
     for (const draft of drafts) {
       // A copy that is not inside its entry needs a private folder of its own around it.
       const parentFolder = dirname(draft.note.tree);
@@ -35,59 +43,78 @@ export class CheckpointDrafts {
     }
     await writeBallast(drafts);
     for (let pass = 0; pass < LIVE_PASSES; pass++) {
-      await this.#pass(drafts, { isLive: true, signal });
+      await this.#pass(own, drafts, { isLive: true, signal });
     }
     for (const draft of drafts) await writeStamps(draft, signal);
   }
 
   /** Runs the last pass. No container may use the data meanwhile. */
-  async copyStopped(drafts: readonly Draft[], signal: AbortSignal): Promise<void> {
+  async copyStopped(own: string, drafts: readonly Draft[], signal: AbortSignal): Promise<void> {
     // The leader repeats this step if it has missed the answer. Tasks may have run since then, so a
     // checkpoint that is already whole becomes a draft again.
     for (const draft of drafts.filter(({ note }) => exists(note.tree))) {
       markWhole(draft, false);
+      await this.forget(draft);
       await Deno.rename(draft.note.tree, draftOf(draft.note));
     }
-    await this.#pass(drafts, { isLive: false, signal });
+    await this.#pass(own, drafts, { isLive: false, signal });
   }
 
   /** Turns drafts that have had their last pass into whole checkpoints. */
   async commit(drafts: readonly Draft[]): Promise<void> {
     for (const draft of drafts) {
-      this.forget(draft);
       await Deno.rename(draftOf(draft.note), draft.note.tree);
       await flushNames(dirname(draft.note.tree));
       markWhole(draft, true);
     }
+    for (const draft of drafts) await this.forget(draft);
   }
 
-  /** Drops what this agent remembers of the earlier passes for an entry. */
-  forget(entry: Entry): void {
-    this.#mirrors.forget(draftOf(entry.note));
+  /** Ends the copying into an entry's draft, and drops what is known of its earlier passes. */
+  async forget(entry: Entry): Promise<void> {
+    for (const copy of this.#copies) {
+      if (!copy.parts.some(({ to }) => to === draftOf(entry.note))) continue;
+      await copy[Symbol.asyncDispose]();
+      this.#copies.delete(copy);
+    }
   }
 
-  /** Brings the drafts up to date. `isLive` means that the app still runs. */
+  async close(): Promise<void> {
+    for (const copy of this.#copies) await copy[Symbol.asyncDispose]();
+    this.#copies.clear();
+  }
+
+  /** Brings the drafts up to date, and flushes them. `isLive` means that the app still runs. */
   async #pass(
+    own: string,
     drafts: readonly Draft[],
     options: { readonly isLive: boolean; readonly signal: AbortSignal },
   ): Promise<void> {
-    const copies = drafts.map((draft) => ({
-      from: draft.dataPath,
-      to: draftOf(draft.note),
-      clones: draft.note.clones,
-    }));
+    const copy = await this.#copyOf(own, drafts);
     try {
-      await this.#mirrors.pass(copies.filter(({ from }) => isDirectory(from)), options);
-      for (const { from, to } of copies) {
-        // Data that is a single file is copied only in the last pass.
-        if (!options.isLive && !isDirectory(from)) await copyTree(from, to);
-        if (exists(to)) await flush(to);
-      }
+      await copy.pass(options);
     } catch (error) {
-      if (!messageOf(error).includes(DISK_FULL)) throw error;
-      for (const { to } of copies) await discardTree(to);
+      await copy[Symbol.asyncDispose]();
+      if (!factsOf(error)?.lacksRoom) throw error;
+      for (const { to } of copy.parts) await discardTree(to);
       throw diskTooFull(drafts);
     }
+    for (const { to } of copy.parts) await flush(to);
+  }
+
+  /** The copy that has made the earlier passes over the same data, or else a new one. */
+  async #copyOf(own: string, drafts: readonly Draft[]): Promise<LocalCopy> {
+    const parts = drafts.map(({ dataPath, note }) => ({
+      from: dataPath,
+      to: draftOf(note),
+      clones: note.clones,
+    }));
+    const known = [...this.#copies].find((copy) => isDeepStrictEqual(copy.parts, parts));
+    if (known) return known;
+    for (const draft of drafts) await this.forget(draft);
+    const copy = new LocalCopy(this.#startHelper, own, parts);
+    this.#copies.add(copy);
+    return copy;
   }
 }
 

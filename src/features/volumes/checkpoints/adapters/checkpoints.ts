@@ -2,9 +2,6 @@
  * A node's answers to the leader's calls about checkpoints. A request's time `at` identifies one
  * update's checkpoints.
  */
-import { FleetError } from "@/src/base/errors.ts";
-import { isOnPath, machineFamily } from "@/src/base/installed.ts";
-import { missingSentence } from "@/src/base/programs.ts";
 import { NewestWins } from "@/src/base/newest_wins.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
 import type { NodeVolumes } from "../../node_volumes/node_volumes.adapters.ts";
@@ -38,12 +35,18 @@ interface OuterData extends LocalVolume {
 
 export class Checkpoints {
   readonly #volumes: NodeVolumes;
-  readonly #drafts = new CheckpointDrafts();
+  readonly #drafts: CheckpointDrafts;
   /** A new leader's call replaces the old leader's. */
   readonly #work = new NewestWins();
 
   constructor(volumes: NodeVolumes) {
     this.#volumes = volumes;
+    this.#drafts = new CheckpointDrafts(volumes.startHelper);
+  }
+
+  /** Ends the helpers that wait for a last pass. The drafts stay. */
+  close(): Promise<void> {
+    return this.#drafts.close();
   }
 
   /** Changes no data. @throws FleetError invalid if {@link copy} would refuse the data */
@@ -51,7 +54,6 @@ export class Checkpoints {
     { stack, names }: Pick<CheckpointRequest, "stack" | "names">,
     signal: AbortSignal,
   ): Promise<void> {
-    checkHasRsync();
     // Recovers from interrupted swaps of data, and returns fleet's own folder on this node.
     const ownFolder = await this.#volumes.received.replacer.swaps.ownFolderAfterRecovery(signal);
     await this.#refuseHostWrites(stack, names, signal);
@@ -67,7 +69,6 @@ export class Checkpoints {
   copy(request: CheckpointRequest, caller: AbortSignal): Promise<void> {
     const { stack, names, at } = request;
     return this.#runAlone(stack, caller, async (ownFolder, signal) => {
-      checkHasRsync();
       // The cluster cannot stop a stranger.
       for (const name of names) await this.#volumes.refuseStrangers(name, signal);
       await this.#refuseHostWrites(stack, names, signal);
@@ -84,7 +85,7 @@ export class Checkpoints {
       if (isTight) await this.#removeAll(earlier);
       for (const data of notBegun) createEntry(ownFolder, request, data, parents.get(data.name)!);
 
-      await this.#drafts.copyLive(draftsOf(ownFolder, outerData, at), signal);
+      await this.#drafts.copyLive(ownFolder, draftsOf(ownFolder, outerData, at), signal);
       // The copy can have taken hours, so the host's programs are checked again.
       await this.#refuseHostWrites(stack, names, signal);
       if (!isTight) await this.#removeAll(earlier);
@@ -98,7 +99,7 @@ export class Checkpoints {
   finish({ stack, names, at }: CheckpointRequest, caller: AbortSignal): Promise<void> {
     return this.#runAlone(stack, caller, async (ownFolder, signal) => {
       const drafts = draftsOf(ownFolder, await this.#outerData(names, signal), at);
-      const lastPass = () => this.#drafts.copyStopped(drafts, signal);
+      const lastPass = () => this.#drafts.copyStopped(ownFolder, drafts, signal);
       // With `unused`, `readAll` runs the pass only after a check that no container uses the data.
       await this.#volumes.readAll(names, "unused", lastPass, signal);
       await this.#drafts.commit(drafts);
@@ -154,7 +155,7 @@ export class Checkpoints {
 
   async #removeAll(entries: readonly Entry[]): Promise<void> {
     for (const entry of entries) {
-      this.#drafts.forget(entry);
+      await this.#drafts.forget(entry);
       await removeEntry(entry);
     }
   }
@@ -227,10 +228,4 @@ function draftsOf(ownFolder: string, outerData: readonly OuterData[], at: string
     if (!entry) throw checkpointDeleted(data.name);
     return { ...entry, dataPath: data.folder };
   });
-}
-
-/** @throws FleetError invalid, because another attempt would not help */
-function checkHasRsync(): void {
-  if (isOnPath("rsync")) return;
-  throw new FleetError("invalid", missingSentence("rsync", machineFamily()));
 }

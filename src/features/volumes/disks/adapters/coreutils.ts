@@ -46,7 +46,7 @@ export function copyProblem(
  * Keeps owners, hard links, devices, access lists and attributes. Times are compared to the
  * nanosecond, because a database can change a file many times a second without changing its size.
  */
-export const EXACT_RSYNC_OPTIONS = [
+const EXACT_RSYNC_OPTIONS = [
   "-aHAX",
   ...RSYNC_ATTRIBUTE_FILTERS,
   "--numeric-ids",

@@ -162,5 +162,5 @@ export async function hasEntries(folder: string): Promise<boolean> {
   return false;
 }
 
-/** The operating system's error text for a full disk, which appears in rsync's output. */
+/** The operating system's error text for a full disk, as programs print it. */
 export const DISK_FULL = "No space left on device";

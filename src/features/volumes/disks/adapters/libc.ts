@@ -99,10 +99,7 @@ const CALLS = {
 const THREAD_CALLS = {
   statx: { ...CALLS.statx, nonblocking: true },
   openat: { ...CALLS.openat, nonblocking: true },
-  mkdirat: { ...CALLS.mkdirat, nonblocking: true },
-  unlinkat: { ...CALLS.unlinkat, nonblocking: true },
   renameat: { ...CALLS.renameat, nonblocking: true },
-  linkat: { ...CALLS.linkat, nonblocking: true },
   fchmodat: { ...CALLS.fchmodat, nonblocking: true },
   utimensat: { ...CALLS.utimensat, nonblocking: true },
   getxattr: { ...CALLS.getxattr, nonblocking: true },

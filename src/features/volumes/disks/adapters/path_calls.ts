@@ -48,14 +48,5 @@ async function whileOpen(
   return fd >= 0 && await act(fd).finally(() => libcInThread.close(fd));
 }
 
-export const tryLink = async (from: BytePath, to: BytePath): Promise<boolean> =>
-  await libcInThread.linkat(AT_FDCWD, cText(from), AT_FDCWD, cText(to), 0) === 0;
-
 export const tryRename = async (from: BytePath, to: BytePath): Promise<boolean> =>
   await libcInThread.renameat(AT_FDCWD, cText(from), AT_FDCWD, cText(to)) === 0;
-
-export const tryUnlink = async (path: BytePath): Promise<boolean> =>
-  await libcInThread.unlinkat(AT_FDCWD, cText(path), 0) === 0;
-
-export const tryMkdir = async (path: BytePath): Promise<boolean> =>
-  await libcInThread.mkdirat(AT_FDCWD, cText(path), 0o700) === 0;

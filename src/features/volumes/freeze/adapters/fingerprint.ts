@@ -1,6 +1,6 @@
 /**
- * Computes a short text that changes whenever a file of some data changes. It rests on the proof of
- * `scan_files.ts`: every write after a flush changes a file's ctime. So a copy that flushes and
+ * Computes a short text that changes whenever a file of some data changes. It rests on the rule in
+ * `../DESIGN.md`: every write after a flush changes a file's ctime. So a copy that flushes and
  * reads after this fingerprint stays current for as long as the fingerprint is the same.
  */
 import { createHash } from "node:crypto";

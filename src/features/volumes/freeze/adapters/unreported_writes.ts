@@ -1,7 +1,7 @@
 /**
  * Finds the writes that the kernel does not report: mapped and asynchronous ones. They need a file
  * that is open for writing, so the file is either still open or its closing was reported. Such a
- * file counts as changed unless its ctime is older than the recording. `scan_files.ts` says why
+ * file counts as changed unless its ctime is older than the recording. `../DESIGN.md` says why
  * that is safe.
  */
 import { bytePath, isWithin } from "../../disks/adapters/byte_paths.ts";

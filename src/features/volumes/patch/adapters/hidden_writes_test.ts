@@ -4,14 +4,14 @@ import { withFolder } from "@/tests/support/changing_trees.ts";
 import { addOldFile, HIDDEN_WRITES, NEW_TEXT } from "@/tests/support/hidden_writes.ts";
 import { needing } from "@/tests/support/needs.ts";
 import { PatchPair, withoutMargin } from "@/tests/support/patch_pair.ts";
-import { Mirrors } from "../../checkpoints/adapters/mirror.ts";
 import { landingOf } from "../../copies/adapters/kept_copies.ts";
 import { fingerprintOf } from "../../freeze/adapters/fingerprint.ts";
 import type { Area } from "../../replace/adapters/areas.ts";
 import { FetchedComparison } from "../../replace/adapters/compare_with_fetched.ts";
+import { LocalCopy } from "./agent/local_copy.ts";
 import { startInnerHelper } from "@/tests/support/inner_helper.ts";
 
-const { test } = needing("mount rights", "mkfs.ext4", "python3", "bindfs", "rsync");
+const { test } = needing("mount rights", "mkfs.ext4", "python3", "bindfs");
 const { signal } = new AbortController();
 
 interface World {
@@ -70,10 +70,12 @@ for (const [title, write] of Object.entries(HIDDEN_WRITES)) {
   test(
     `a checkpoint has ${title}`,
     withWrite(async ({ root, data, hideWrite }) => {
-      const mirrors = new Mirrors();
-      const parts = [{ from: data, to: `${root}/copy` }];
-      await hideWrite(() => mirrors.pass(parts, { isLive: true, signal }));
-      await mirrors.pass(parts, { isLive: false, signal });
+      await using copy = new LocalCopy(startInnerHelper, root, [{
+        from: data,
+        to: `${root}/copy`,
+      }]);
+      await hideWrite(() => copy.pass({ isLive: true, signal }));
+      await copy.pass({ isLive: false, signal });
       assert.equal(await Deno.readTextFile(`${root}/copy/file`), NEW_TEXT);
     }),
   );

@@ -1,15 +1,16 @@
 import assert from "node:assert/strict";
 import { needing } from "@/tests/support/needs.ts";
-import { copyFolder } from "../../transfer/adapters/local_rsync.ts";
+import { LocalCopy } from "../../patch/adapters/agent/local_copy.ts";
 import { foldersOf } from "./entries.ts";
 import { OpenFolder } from "../../disks/adapters/open_folder.ts";
 import { moveIn } from "./swap_entries.ts";
+import { startInnerHelper } from "@/tests/support/inner_helper.ts";
 
 const SOURCE = "system_u:object_r:var_t:s0\0";
 const TARGET = "system_u:object_r:tmp_t:s0\0";
 
 /** Without SELinux, root can set a label as any other attribute. */
-const withLabels = needing("mount rights", "rsync");
+const withLabels = needing("mount rights");
 
 function labelOf(path: string): string | undefined {
   using folder = OpenFolder.at(path);
@@ -28,7 +29,9 @@ withLabels.test("copied data gets the SELinux label of its new folder, not of it
     top.maybeSetLabel("target", TARGET);
     assert.equal(labelOf(`${root}/source`), SOURCE);
 
-    await copyFolder(`${root}/source`, `${root}/staged`, { signal: new AbortController().signal });
+    const parts = [{ from: `${root}/source`, to: `${root}/staged` }];
+    await using copy = new LocalCopy(startInnerHelper, root, parts);
+    await copy.pass({ isLive: false, signal: new AbortController().signal });
     assert.notEqual(labelOf(`${root}/staged`), SOURCE);
 
     const folders = await foldersOf(`${root}/staged`, {});
