@@ -1,7 +1,6 @@
 /** What the kernel knows about an entry of a folder, from statx(2). */
-import { Buffer } from "node:buffer";
 import type { BytePath } from "./byte_paths.ts";
-import { AT, AT_FDCWD, cText, libc, libcInThread, scratch, SYS_STATX } from "./libc.ts";
+import { AT, AT_FDCWD, briefText, cText, libc, libcInThread, scratch, SYS_STATX } from "./libc.ts";
 
 const TYPE_BITS = 0o170000;
 const TYPES: Readonly<Record<number, Status["type"]>> = {
@@ -25,6 +24,8 @@ const OFFSET = {
   ownDevice: 128,
   disk: 136,
 } as const;
+
+const scratchView = new DataView(scratch.buffer, scratch.byteOffset, STATX_BYTES);
 
 export interface Status {
   /** `other` is a pipe, a socket or a device. */
@@ -58,8 +59,8 @@ export interface Status {
  */
 export function statusIn(fd: number, name: BytePath): Status | number {
   const flags = AT.NO_FOLLOW | AT.EMPTY_PATH;
-  const result = libc.statx(SYS_STATX, fd, cText(name), flags, BASIC_FIELDS, scratch);
-  return result < 0 ? result : decodeStatus(scratch);
+  const result = libc.statx(SYS_STATX, fd, briefText(name), flags, BASIC_FIELDS, scratch);
+  return result < 0 ? result : decodeStatus(scratchView);
 }
 
 /**
@@ -70,44 +71,48 @@ export async function statusOf(
   path: BytePath,
   { follows = false }: { readonly follows?: boolean } = {},
 ): Promise<Status | undefined> {
-  const bytes = Buffer.alloc(STATX_BYTES);
+  const bytes = new Uint8Array(STATX_BYTES);
   const flags = AT.DONT_SYNC | (follows ? 0 : AT.NO_FOLLOW);
   const entry = cText(path);
   const result = await libcInThread.statx(SYS_STATX, AT_FDCWD, entry, flags, BASIC_FIELDS, bytes);
-  return result < 0 ? undefined : decodeStatus(bytes);
+  return result < 0 ? undefined : decodeStatus(new DataView(bytes.buffer));
 }
 
-function decodeStatus(bytes: Buffer): Status {
-  const mode = bytes.readUInt16LE(OFFSET.mode);
+function decodeStatus(view: DataView): Status {
+  const mode = view.getUint16(OFFSET.mode, true);
   const type = TYPES[mode & TYPE_BITS] ?? "other";
-  const inode = String(bytes.readBigUInt64LE(OFFSET.inode));
-  const entryBytes = Number(bytes.readBigUInt64LE(OFFSET.size));
+  const inode = String(view.getBigUint64(OFFSET.inode, true));
+  const entryBytes = longAt(view, OFFSET.size);
   const size = type === "file" ? entryBytes : 0;
-  const ctimeSeconds = Number(bytes.readBigInt64LE(OFFSET.ctime));
+  const ctimeSeconds = longAt(view, OFFSET.ctime);
   return {
     type,
     mode,
-    uid: bytes.readUInt32LE(OFFSET.uid),
-    gid: bytes.readUInt32LE(OFFSET.gid),
-    mtime: timeAt(bytes, OFFSET.mtime),
+    uid: view.getUint32(OFFSET.uid, true),
+    gid: view.getUint32(OFFSET.gid, true),
+    mtime: timeAt(view, OFFSET.mtime),
     inode,
-    id: `${deviceAt(bytes, OFFSET.disk)}:${inode}`,
-    stamp: `${inode} ${timeAt(bytes, OFFSET.ctime)} ${size}`,
-    ctimeMs: 1_000 * ctimeSeconds + bytes.readUInt32LE(OFFSET.ctime + 8) / 1e6,
+    id: `${deviceAt(view, OFFSET.disk)}:${inode}`,
+    stamp: `${inode} ${timeAt(view, OFFSET.ctime)} ${size}`,
+    ctimeMs: 1_000 * ctimeSeconds + view.getUint32(OFFSET.ctime + 8, true) / 1e6,
     size,
     entryBytes,
-    diskBytes: 512 * Number(bytes.readBigUInt64LE(OFFSET.blocks)),
-    links: type === "folder" ? 1 : bytes.readUInt32LE(OFFSET.links),
-    device: deviceAt(bytes, OFFSET.ownDevice),
+    diskBytes: 512 * longAt(view, OFFSET.blocks),
+    links: type === "folder" ? 1 : view.getUint32(OFFSET.links, true),
+    device: deviceAt(view, OFFSET.ownDevice),
   };
 }
 
-const timeAt = (bytes: Buffer, offset: number): string =>
-  `${bytes.readBigInt64LE(offset)}.${bytes.readUInt32LE(offset + 8)}`;
+/** A signed number of 64 bits. It is exact for any size, and for 280 million years. */
+const longAt = (view: DataView, offset: number): number =>
+  view.getInt32(offset + 4, true) * 2 ** 32 + view.getUint32(offset, true);
+
+const timeAt = (view: DataView, offset: number): string =>
+  `${longAt(view, offset)}.${view.getUint32(offset + 8, true)}`;
 
 /** Joins a major and a minor number as makedev(3) does. */
-function deviceAt(bytes: Buffer, offset: number): number {
-  const major = bytes.readUInt32LE(offset);
-  const minor = bytes.readUInt32LE(offset + 4);
+function deviceAt(view: DataView, offset: number): number {
+  const major = view.getUint32(offset, true);
+  const minor = view.getUint32(offset + 4, true);
   return (minor & 0xff) + major * 0x100 + (minor >>> 8) * 0x10_0000;
 }

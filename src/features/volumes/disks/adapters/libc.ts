@@ -126,6 +126,21 @@ type Call = (...args: never[]) => number | bigint;
 /** A byte path as a C string. */
 export const cText = (path: BytePath): Buffer<ArrayBuffer> => Buffer.from(`${path}\0`, "latin1");
 
+/** No call takes more than two texts. */
+const briefTexts = [new Uint8Array(512), new Uint8Array(512)];
+
+/**
+ * Like {@link cText}, without the cost of new memory. It is only for a call that blocks, because
+ * the second next text overwrites it.
+ */
+export function briefText(path: BytePath): Uint8Array<ArrayBuffer> {
+  const bytes = briefTexts.reverse()[0]!;
+  if (path.length >= bytes.length) return cText(path);
+  for (let i = 0; i < path.length; i++) bytes[i] = path.charCodeAt(i);
+  bytes[path.length] = 0;
+  return bytes;
+}
+
 /**
  * Makes each call return its negative error number when it fails, as the kernel does.
  *

@@ -2,15 +2,12 @@
  * An open folder, whose names are byte paths. Its entries are read and changed through its
  * descriptor, so that no symbolic link can lead elsewhere.
  */
-import { Buffer } from "node:buffer";
-import { FleetError } from "@/src/base/errors.ts";
-import { type BytePath, bytePath, textPath } from "../../../disks/adapters/byte_paths.ts";
+import { type BytePath, bytePath } from "../../../disks/adapters/byte_paths.ts";
 import { isWorkName } from "../../../disks/adapters/work_folder_names.ts";
-import { isLocationAttribute } from "../../../disks/adapters/location_attributes.ts";
 import {
   AT,
   AT_FDCWD,
-  cText,
+  briefText,
   ERRNO,
   libc,
   libcInThread,
@@ -21,19 +18,21 @@ import {
   scratchText,
   SYS_MKNODAT,
 } from "../../../disks/adapters/libc.ts";
+import { callsByName, readFacts, writeFacts, writeTime } from "./entry_facts.ts";
 import { check } from "./failed_calls.ts";
 import { OpenFile } from "./open_file.ts";
 import { type Facts, statusAt } from "./status.ts";
 import type { Status } from "../../../disks/adapters/file_status.ts";
 
 const FOLDER_FLAGS = OPEN.DIRECTORY | OPEN.CLOSE_ON_EXEC;
-/** In place of nanoseconds, this stands for the present time. */
-const UTIME_NOW = (1n << 30n) - 1n;
+const WRITE_FLAGS = OPEN.READ_WRITE | OPEN.NO_FOLLOW | OPEN.CLOSE_ON_EXEC;
 
 export class Folder {
   readonly #fd: number;
   /** Only for messages and watches. */
   readonly path: BytePath;
+  /** Its mtime from before its entries were changed. */
+  #keptTime: string | undefined;
 
   private constructor(fd: number, path: BytePath) {
     this.#fd = fd;
@@ -42,18 +41,22 @@ export class Folder {
 
   static at(text: string): Folder {
     const path = bytePath(text);
-    const fd = libc.openat(AT_FDCWD, cText(path), FOLDER_FLAGS, 0);
+    const fd = libc.openat(AT_FDCWD, briefText(path), FOLDER_FLAGS, 0);
     check(fd, path);
     return new Folder(fd, path === "/" ? "" : path);
   }
 
   [Symbol.dispose](): void {
-    libc.close(this.#fd);
+    try {
+      if (this.#keptTime) writeTime(callsByName(this.#fd, ".", this.path), this.#keptTime);
+    } finally {
+      libc.close(this.#fd);
+    }
   }
 
   /** Undefined unless the entry is a folder. */
   open(name: BytePath): Folder | undefined {
-    const fd = libc.openat(this.#fd, cText(name), FOLDER_FLAGS | OPEN.NO_FOLLOW, 0);
+    const fd = libc.openat(this.#fd, briefText(name), FOLDER_FLAGS | OPEN.NO_FOLLOW, 0);
     const isOpen = this.#check(fd, name, [ERRNO.ENOENT, ERRNO.ENOTDIR, ERRNO.ELOOP]);
     return isOpen ? new Folder(fd, this.#pathOf(name)) : undefined;
   }
@@ -71,51 +74,37 @@ export class Folder {
   }
 
   /** The facts of the entry with this status. An entry that has just vanished gets some of them. */
-  facts(name: BytePath, { type, mode, uid, gid, mtime, device }: Status): Facts {
-    const facts = { type, mode, uid, gid, mtime, attributes: this.#attributes(name) };
+  facts(name: BytePath, status: Status): Facts {
+    const { type, device } = status;
+    const facts = readFacts(callsByName(this.#fd, name, this.#pathOf(name)), status);
     if (type === "other") return { ...facts, device };
     if (type !== "link") return facts;
-    const size = libc.readlinkat(this.#fd, cText(name), scratch, SCRATCH_BYTES);
+    const size = libc.readlinkat(this.#fd, briefText(name), scratch, SCRATCH_BYTES);
     const isRead = this.#check(size, name, [ERRNO.ENOENT, ERRNO.EINVAL]);
     return { ...facts, target: isRead ? scratchText(size) : "." };
   }
 
-  setFacts(name: BytePath, { uid, gid, mode, mtime, attributes }: Facts): void {
-    const entry = cText(name);
-    // A change of the owner removes capabilities and the bit setuid, so it comes first.
-    this.#check(libc.fchownat(this.#fd, entry, uid, gid, AT.NO_FOLLOW), name);
-    const handle = this.#handleOf(name);
-    const wanted = new Set(attributes.map(({ name }) => name));
-    // A new entry inherits access lists from its folder.
-    for (const unwanted of this.#attributeNames(name).filter((found) => !wanted.has(found))) {
-      this.#check(libc.lremovexattr(handle, cText(unwanted)), name);
-    }
-    for (const attribute of attributes) this.#setAttribute(name, attribute);
-    // A symbolic link has no mode of its own, and chmod would follow it.
-    if (this.status(name)?.type !== "link") {
-      this.#check(libc.fchmodat(this.#fd, entry, mode & 0o7777, 0), name);
-    }
-    this.#setTime(name, mtime);
+  setFacts(name: BytePath, facts: Facts): void {
+    writeFacts(callsByName(this.#fd, name, this.#pathOf(name)), facts);
   }
 
-  /** Runs `change`, which adds or removes entries, and gives the folder its mtime back. */
-  keepingTime<T>(change: () => T): T {
-    const { mtime } = this.status("")!;
-    try {
-      return change();
-    } finally {
-      this.#setTime(".", mtime);
-    }
+  /** Must come before entries are added or removed. The folder gets its mtime back when it closes. */
+  keepTime(): void {
+    this.#keptTime ??= this.status("")!.mtime;
   }
 
-  /** Opens the entry for reading. Undefined unless it is a file: to open a device has effects. */
-  readFile(name: BytePath): OpenFile | undefined {
+  /**
+   * Opens the entry for reading. Undefined unless it is a file: to open a device has effects.
+   * @param id the only inode that may be opened
+   */
+  readFile(name: BytePath, id?: string): OpenFile | undefined {
     const flags = OPEN.PATH | OPEN.NO_FOLLOW | OPEN.CLOSE_ON_EXEC;
-    const pin = libc.openat(this.#fd, cText(name), flags, 0);
+    const pin = libc.openat(this.#fd, briefText(name), flags, 0);
     if (!this.#check(pin, name, [ERRNO.ENOENT])) return undefined;
     try {
-      if (statusAt(pin, "", this.#pathOf(name))?.type !== "file") return undefined;
-      const handle = cText(`/proc/self/fd/${pin}`);
+      const status = statusAt(pin, "", this.#pathOf(name));
+      if (status?.type !== "file" || (id !== undefined && status.id !== id)) return undefined;
+      const handle = briefText(`/proc/self/fd/${pin}`);
       let fd = libc.openat(AT_FDCWD, handle, OPEN.NO_ATIME | OPEN.CLOSE_ON_EXEC, 0);
       // A network share may let only a file's owner keep its access time.
       if (fd === -ERRNO.EPERM) fd = libc.openat(AT_FDCWD, handle, OPEN.CLOSE_ON_EXEC, 0);
@@ -126,16 +115,21 @@ export class Folder {
     }
   }
 
-  /** Opens a file for writing. With `isNew`, the name must be free. */
-  writeFile(name: BytePath, { isNew }: { readonly isNew: boolean }): OpenFile {
-    const flags = OPEN.READ_WRITE | OPEN.NO_FOLLOW | OPEN.CLOSE_ON_EXEC | (isNew ? OPEN.NEW : 0);
-    return this.#asFile(libc.openat(this.#fd, cText(name), flags, 0o600), name);
+  /** Opens an existing file for writing. */
+  writeFile(name: BytePath): OpenFile {
+    return this.#asFile(libc.openat(this.#fd, briefText(name), WRITE_FLAGS, 0), name);
+  }
+
+  /** Undefined if the name is taken. */
+  maybeCreateFile(name: BytePath): OpenFile | undefined {
+    const fd = libc.openat(this.#fd, briefText(name), WRITE_FLAGS | OPEN.NEW, 0o600);
+    return fd === -ERRNO.EEXIST ? undefined : this.#asFile(fd, name);
   }
 
   /** A file without a name, which vanishes when it is closed. Undefined if the disk has none. */
   temporaryFile(): OpenFile | undefined {
     const flags = OPEN.TEMPORARY | OPEN.READ_WRITE | FOLDER_FLAGS;
-    const fd = libc.openat(this.#fd, cText("."), flags, 0o600);
+    const fd = libc.openat(this.#fd, briefText("."), flags, 0o600);
     return fd < 0 ? undefined : new OpenFile(fd, this.path);
   }
 
@@ -143,25 +137,25 @@ export class Folder {
   create(name: BytePath, { type, mode, target = "", device = 0 }: Facts): void {
     if (type === "folder") return this.createFolder(name);
     const result = type === "link"
-      ? libc.symlinkat(cText(target), this.#fd, cText(name))
-      : libc.mknodat(SYS_MKNODAT, this.#fd, cText(name), mode, device);
+      ? libc.symlinkat(briefText(target), this.#fd, briefText(name))
+      : libc.mknodat(SYS_MKNODAT, this.#fd, briefText(name), mode, device);
     this.#check(result, name);
   }
 
   createFolder(name: BytePath): void {
-    this.#check(libc.mkdirat(this.#fd, cText(name), 0o700), name);
+    this.#check(libc.mkdirat(this.#fd, briefText(name), 0o700), name);
   }
 
   /** Gives an entry another name. Returns false if that is on another disk, or one too many. */
   link(name: BytePath, to: Folder, newName: BytePath): boolean {
-    const result = libc.linkat(this.#fd, cText(name), to.#fd, cText(newName), 0);
+    const result = libc.linkat(this.#fd, briefText(name), to.#fd, briefText(newName), 0);
     return to.#check(result, newName, [ERRNO.EXDEV, ERRNO.EMLINK]);
   }
 
   /** Removes an entry. A folder must be empty. */
   remove(name: BytePath, { type }: Status): void {
     this.#check(
-      libc.unlinkat(this.#fd, cText(name), type === "folder" ? AT.REMOVE_FOLDER : 0),
+      libc.unlinkat(this.#fd, briefText(name), type === "folder" ? AT.REMOVE_FOLDER : 0),
       name,
     );
   }
@@ -169,45 +163,6 @@ export class Folder {
   /** Writes everything on the folder's file system to the disk. Returns false after an error. */
   async flushDisk(): Promise<boolean> {
     return await libcInThread.syncfs(this.#fd) === 0;
-  }
-
-  #setTime(name: BytePath, mtime: string): void {
-    // Some FUSE file systems ignore an mtime that comes without an access time.
-    const times = new BigInt64Array([0n, UTIME_NOW, ...mtime.split(".").map(BigInt)]);
-    this.#check(libc.utimensat(this.#fd, cText(name), times, AT.NO_FOLLOW), name);
-  }
-
-  #setAttribute(name: BytePath, attribute: Facts["attributes"][number]): void {
-    const value = Buffer.from(attribute.value, "latin1");
-    const size = BigInt(value.length);
-    const result = libc.lsetxattr(this.#handleOf(name), cText(attribute.name), value, size, 0);
-    // ext4 has one block for all attributes of a file, and answers more like a full disk.
-    if (this.#check(result, name, [ERRNO.ENOSPC, ERRNO.ENOTSUP])) return;
-    throw new FleetError(
-      "unavailable",
-      `${textPath(this.#pathOf(name))} cannot be copied, because this disk does not take its ` +
-        `attribute ${textPath(attribute.name)}: remove that from the original, or use another disk`,
-    );
-  }
-
-  #attributes(name: BytePath): Facts["attributes"] {
-    return this.#attributeNames(name).sort().flatMap((attribute) => {
-      const size = libc.lgetxattr(this.#handleOf(name), cText(attribute), scratch, SCRATCH_BYTES);
-      if (!this.#check(size, name, [ERRNO.ENOENT, ERRNO.ENODATA])) return [];
-      return [{ name: attribute, value: scratchText(size) }];
-    });
-  }
-
-  #attributeNames(name: BytePath): BytePath[] {
-    const size = libc.llistxattr(this.#handleOf(name), scratch, SCRATCH_BYTES);
-    if (!this.#check(size, name, [ERRNO.ENOENT, ERRNO.ENOTSUP, ERRNO.ENOSYS])) return [];
-    return scratchText(size).split("\0")
-      .filter((attribute) => attribute !== "" && !isLocationAttribute(attribute));
-  }
-
-  /** The calls for attributes take no descriptor of a folder, but this path leads through it. */
-  #handleOf(name: BytePath): Buffer<ArrayBuffer> {
-    return cText(`/proc/self/fd/${this.#fd}/${name}`);
   }
 
   #asFile(fd: number, name: BytePath): OpenFile {

@@ -3,8 +3,9 @@ import { Buffer } from "node:buffer";
 import type { BytePath } from "../../../disks/adapters/byte_paths.ts";
 import { mayReportFalseHoles } from "../../../disks/adapters/false_holes.ts";
 import { ERRNO, libc, libcInThread } from "../../../disks/adapters/libc.ts";
+import { callsByDescriptor, readFacts, writeFacts } from "./entry_facts.ts";
 import { check } from "./failed_calls.ts";
-import { statusAt } from "./status.ts";
+import { type Facts, statusAt } from "./status.ts";
 import type { Status } from "../../../disks/adapters/file_status.ts";
 
 const SEEK_DATA = 3;
@@ -18,6 +19,11 @@ const CANNOT_COPY = [ERRNO.EXDEV, ERRNO.EINVAL, ERRNO.ENOSYS, ERRNO.ENOTSUP, ERR
 
 /** The most that one call reads, writes or copies. It fits into a processor's cache. */
 export const PIECE_BYTES = 512 * 1024;
+
+/** All files share these, because each is used only within one blocking call. */
+const passingPiece = new Uint8Array(PIECE_BYTES);
+const readOffset = new BigInt64Array(1);
+const writeOffset = new BigInt64Array(1);
 
 /** The most of a doubtful hole that one call reads. */
 const CHECKED_HOLE_BYTES = 64 * 1024 * 1024;
@@ -49,15 +55,19 @@ export class OpenFile {
     return statusAt(this.#fd, "", this.#path)!;
   }
 
-  /** False only if the file has no extended attribute. This is faster than a look-up by name. */
-  mayHaveAttributes(): boolean {
-    return libc.flistxattr(this.#fd, null, 0n) !== 0;
+  facts(status: Status): Facts {
+    return readFacts(callsByDescriptor(this.#fd, this.#path), status);
+  }
+
+  /** Must follow the last write, which would change the mtime. */
+  setFacts(facts: Facts): void {
+    writeFacts(callsByDescriptor(this.#fd, this.#path), facts);
   }
 
   /** Fills `bytes`. What lies beyond the file's end reads as zeros. */
   read(bytes: Uint8Array<ArrayBuffer>, offset: number): void {
     for (let done = 0; done < bytes.length;) {
-      const rest = bytes.subarray(done);
+      const rest = done === 0 ? bytes : bytes.subarray(done);
       const count = libc.pread(this.#fd, rest, BigInt(rest.length), BigInt(offset + done));
       check(count, this.#path);
       if (count === 0) return void rest.fill(0);
@@ -67,7 +77,7 @@ export class OpenFile {
 
   write(bytes: Uint8Array<ArrayBuffer>, offset: number): void {
     for (let done = 0; done < bytes.length;) {
-      const rest = bytes.subarray(done);
+      const rest = done === 0 ? bytes : bytes.subarray(done);
       const count = libc.pwrite(this.#fd, rest, BigInt(rest.length), BigInt(offset + done));
       check(count, this.#path);
       done += count;
@@ -123,7 +133,8 @@ export class OpenFile {
 
   /** Copies one piece to the same offset. On XFS and Btrfs, both files then share its room. */
   copyFrom(other: OpenFile, { start, end }: Range): void {
-    const [from, to] = [BigInt64Array.of(BigInt(start)), BigInt64Array.of(BigInt(start))];
+    const from = readOffset.fill(BigInt(start));
+    const to = writeOffset.fill(BigInt(start));
     const count = libc.copy_file_range(other.#fd, from, this.#fd, to, BigInt(end - start), 0);
     const done = check(count, this.#path, CANNOT_COPY) ? count : 0;
     if (start + done < end) this.readFrom(other, { start: start + done, end });
@@ -131,7 +142,7 @@ export class OpenFile {
 
   /** Like {@link copyFrom}, through this process's memory. */
   readFrom(other: OpenFile, { start, end }: Range): void {
-    const bytes = new Uint8Array(end - start);
+    const bytes = passingPiece.subarray(0, end - start);
     other.read(bytes, start);
     this.write(bytes, start);
   }

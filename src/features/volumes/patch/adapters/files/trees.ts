@@ -30,7 +30,9 @@ export const partOf = (path: BytePath): number => parseInt(path);
 export class Trees {
   readonly roots: readonly Root[];
   /** The open folders from above one root down to the last entry. Walks mostly stay near it. */
-  #open: { readonly name: BytePath; readonly folder: Folder }[] = [];
+  readonly #open: { readonly name: BytePath; readonly folder: Folder }[] = [];
+  /** The path of the innermost open folder, if that lies in a tree. */
+  #innermost: BytePath | undefined;
 
   constructor(roots: readonly Root[]) {
     this.roots = roots;
@@ -40,7 +42,7 @@ export class Trees {
     this.forget();
   }
 
-  /** Closes all folders. A program may have renamed or removed them. */
+  /** Closes all folders, which gives them their times back. A program may have renamed them. */
   forget(): void {
     this.#closeFrom(0);
   }
@@ -51,6 +53,12 @@ export class Trees {
 
   /** Undefined if a folder on the way is missing. */
   spotOf(path: BytePath): Spot | undefined {
+    const name = path.slice(path.lastIndexOf("/") + 1);
+    const isBesideLast = parentOf(path) === this.#innermost && isName(name) && !isWorkName(name);
+    return isBesideLast ? { folder: this.#open.at(-1)!.folder, name } : this.#openUpTo(path);
+  }
+
+  #openUpTo(path: BytePath): Spot | undefined {
     const root = this.roots[partOf(path)];
     const rest = root && below(root.path, path)?.split("/").slice(1);
     if (!root || !rest || !rest.every(isName)) {
@@ -67,6 +75,7 @@ export class Trees {
       if (!folder) return undefined;
       this.#open.push({ name, folder });
     }
+    if (rest.length > 0) this.#innermost = parentOf(path);
     return { folder: this.#open.at(-1)!.folder, name };
   }
 
@@ -96,7 +105,8 @@ export class Trees {
   }
 
   #closeFrom(depth: number): void {
-    for (const { folder } of this.#open.splice(depth)) folder[Symbol.dispose]();
+    this.#innermost = undefined;
+    while (this.#open.length > depth) this.#open.pop()!.folder[Symbol.dispose]();
   }
 }
 

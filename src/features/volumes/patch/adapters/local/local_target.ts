@@ -59,7 +59,7 @@ export class LocalTarget {
     this.#applier = new OrderApplier(this.#edits, []);
   }
 
-  /** Closes the open folders, which would keep their disks busy. */
+  /** Must end each pass. The folders get their times back, and no longer keep their disks busy. */
   forget(): void {
     this.#applier[Symbol.dispose]();
     this.trees.forget();
@@ -81,13 +81,13 @@ export class LocalTarget {
     const { clones, isOnPlainDisk } = this.#parts[partOf(path)]!;
     // The next write through a mapping then changes the stamp.
     if (isProven) await this.#writeBack(original, status.size);
-    const old = clones ? undefined : this.#maybeOpenOwn(path, names);
-    using file = old ?? await this.#edits.createFile(path);
+    const created = this.#edits.maybeCreateFile(path);
+    const old = created || clones ? undefined : this.#maybeOpenOwn(path, names);
+    using file = created ?? old ?? await this.#edits.createFile(path);
     const isCloned = clones && status.size > 0 && await file.cloneFrom(original);
     const copyNew = isOnPlainDisk ? copyInKernel : copyByReading;
-    const copyPiece = old ? writeDifferences : copyNew;
-    if (!isCloned) await this.#fill({ file, original }, status, copyPiece);
-    this.#edits.setFacts(path, facts);
+    if (!isCloned) await this.#fill({ file, original }, status, old ? writeDifferences : copyNew);
+    file.setFacts(facts);
     if (names.length > 1) await this.#applier.apply({ kind: "link", from: path, names });
   }
 
@@ -110,14 +110,16 @@ export class LocalTarget {
     const ownLinks = names.filter((name) => this.trees.status(name)?.id === status.id).length;
     if (ownLinks !== status.links) return undefined;
     const { folder, name } = this.#edits.spotOf(path);
-    return folder.writeFile(name, { isNew: false });
+    return folder.writeFile(name);
   }
 
   async #fill(files: Files, { size, diskBytes }: Status, copyPiece: CopyPiece): Promise<void> {
     const { file, original } = files;
     const whole = { start: 0, end: size };
-    file.truncate(size);
-    for (const run of diskBytes < size ? original.runsIn(whole) : [{ ...whole, isHole: false }]) {
+    const hasHoles = diskBytes < size;
+    // Otherwise the writes give the new file its size.
+    if (hasHoles || copyPiece === writeDifferences) file.truncate(size);
+    for (const run of hasHoles ? original.runsIn(whole) : [{ ...whole, isHole: false }]) {
       if (run.isHole) clear(file, run);
       for (const piece of run.isHole ? [] : piecesOf(run)) {
         copyPiece(files, piece);

@@ -31,14 +31,9 @@ interface Compared extends Disposable {
 function maybeOpen(trees: Trees, path: BytePath): Compared | undefined {
   const spot = trees.spotOf(path);
   const file = spot?.folder.readFile(spot.name);
-  if (!spot || !file) return undefined;
+  if (!file) return undefined;
   const status = file.status();
-  const { type, mode, uid, gid, mtime } = status;
-  const facts = keyOfFacts(
-    file.mayHaveAttributes()
-      ? spot.folder.facts(spot.name, status)
-      : { type, mode, uid, gid, mtime, attributes: [] },
-  );
+  const facts = keyOfFacts(file.facts(status));
   return { file, size: status.size, facts, [Symbol.dispose]: () => file[Symbol.dispose]() };
 }
 

@@ -5,7 +5,7 @@
  */
 import { DatabaseSync, type SQLInputValue, type StatementSync } from "node:sqlite";
 import { FleetError, messageOf } from "@/src/base/errors.ts";
-import type { BytePath } from "../../../disks/adapters/byte_paths.ts";
+import { type BytePath, isWithin } from "../../../disks/adapters/byte_paths.ts";
 import { blocksIn, bytesOfHashes, hashesOfBytes } from "../files/blocks.ts";
 import type { EntryType } from "../files/status.ts";
 import { parentOf } from "../files/trees.ts";
@@ -95,6 +95,8 @@ export class CopyIndex {
   readonly #file: string;
   readonly #database: DatabaseSync;
   readonly #statements = new Map<string, StatementSync>();
+  /** A path that has a folder's row. Most questions are about the same folder as the last. */
+  #lastFolder: BytePath | undefined;
 
   constructor(file: string) {
     this.#file = file;
@@ -127,10 +129,17 @@ export class CopyIndex {
   clear(): void {
     this.#run("delete from state");
     this.#run("delete from entries");
+    this.#lastFolder = undefined;
   }
 
   get(path: BytePath): Row | undefined {
     return this.#all<Row>(`select ${COLUMNS} from entries where path = ?`, path)[0];
+  }
+
+  isFolder(path: BytePath): boolean {
+    if (path !== this.#lastFolder && this.get(path)?.type !== "folder") return false;
+    this.#lastFolder = path;
+    return true;
   }
 
   hashesOf(path: BytePath): BigUint64Array<ArrayBuffer> {
@@ -269,6 +278,7 @@ export class CopyIndex {
   }
 
   #removeBelow(path: BytePath): void {
+    if (this.#lastFolder && isWithin(this.#lastFolder, path)) this.#lastFolder = undefined;
     this.#run("delete from entries where path > ? and path < ?", ...below(path));
   }
 

@@ -17,7 +17,12 @@ export interface FoundEntry {
 export function rowOf(entry: FoundEntry, path: BytePath, copy: string): Row {
   const { type, size, inode, stamp, diskBytes } = entry.status;
   return {
-    ...{ path, type, size, copy, inode, stamp },
+    path,
+    type,
+    size,
+    copy,
+    inode,
+    stamp,
     facts: keyOfFacts(entry.facts),
     isProven: entry.isProven ? 1 : 0,
     diskBytes: Math.ceil(diskBytes / entry.names.length),

@@ -45,23 +45,25 @@ async function sendDue(source: Source, due: DuePath, sending: Sending): Promise<
   // The next round finds a folder that has just been removed.
   if (!spot) return;
   const { folder, name } = spot;
-  const facts = folder.facts(name, status);
-  const entry = { names, status, facts, isProven: isSettled(status) };
-  if (status.type === "folder") return sendFolder(source, entry);
-  if (status.type !== "file") return sendSpecial(source, entry);
-  using file = folder.readFile(name);
+  const found = { names, status, isProven: isSettled(status) };
+  if (status.type !== "file") {
+    const send = status.type === "folder" ? sendFolder : sendSpecial;
+    return send(source, { ...found, facts: folder.facts(name, status) });
+  }
+  using file = folder.readFile(name, status.id);
   // The next round finds a file that has just been replaced.
-  if (file?.status().id !== status.id) return;
-  markOthersSent(source, entry);
+  if (!file) return;
+  const facts = file.facts(status);
+  markOthersSent(source, names);
   // To prove a file takes a wait for its writes and a flush of its pages, which no pause affords.
-  const mayProve = !sending.isPaused && entry.isProven && source.provesByTime[partOf(path)]!;
-  const read = { ...entry, isProven: mayProve && await source.proofs.awaitWrites(status) };
-  await sending.sendContent(read, file);
+  const mayProve = !sending.isPaused && found.isProven && source.provesByTime[partOf(path)]!;
+  const isProven = mayProve && await source.proofs.awaitWrites(status);
+  await sending.sendContent({ names, status, facts, isProven }, file);
 }
 
 /** Whether the target has the folder of the path. If not, the next round finds both. */
 const hasParent = ({ trees, index }: Source, path: BytePath): boolean =>
-  trees.isRoot(path) || index.get(parentOf(path))?.type === "folder";
+  trees.isRoot(path) || index.isFolder(parentOf(path));
 
 /** All names that the entry has in the data, with `path` first. */
 function namesOf(source: Source, path: BytePath, { links, inode, id }: Status): BytePath[] {
@@ -74,7 +76,7 @@ function namesOf(source: Source, path: BytePath, { links, inode, id }: Status): 
 }
 
 /** Must wait until the entry is sure to be sent. Otherwise each other name gets its own turn. */
-function markOthersSent({ index }: Source, { names }: FoundEntry): void {
+function markOthersSent({ index }: Source, names: readonly BytePath[]): void {
   for (const name of names.slice(1)) index.markSent(name);
 }
 
@@ -95,7 +97,7 @@ function sendFolder({ index, send }: Source, entry: FoundEntry): void {
 
 function sendSpecial(source: Source, entry: FoundEntry): void {
   const { names, facts } = entry;
-  markOthersSent(source, entry);
+  markOthersSent(source, names);
   const base = baseOf(source, entry);
   if (base?.facts === keyOfFacts(facts) && sendNames(source, entry, base)) {
     return recordEntry(source, entry, { copy: base.copy });

@@ -52,7 +52,7 @@ export function checkRoot({ trees }: Source, root: BytePath): void {
 /** The path, or the highest folder above it that the target lacks. */
 function topmostUnknown({ trees, index }: Source, path: BytePath): BytePath {
   let top = path;
-  while (!trees.isRoot(top) && index.get(parentOf(top))?.type !== "folder") top = parentOf(top);
+  while (!trees.isRoot(top) && !index.isFolder(parentOf(top))) top = parentOf(top);
   return top;
 }
 
@@ -74,7 +74,8 @@ async function visit(
   if (isFolder || status.links > 1) walk.onWatchable?.(`${spot.folder.path}/${spot.name}`);
   if (!isUnchanged(walk, path, status, known)) {
     const rank = isFolder ? RANKS.folder : RANKS.other;
-    index.markDue({ rank, path, inode: status.inode, growth: growthOf(walk, path, status) });
+    const growth = growthOf(walk, known && path, status);
+    index.markDue({ rank, path, inode: status.inode, growth });
   }
   using folder = isFolder ? spot.folder.open(spot.name) : undefined;
   if (!folder) return;
@@ -97,9 +98,17 @@ function isUnchanged(
   return !!walk.takesAnyStamp || (known.isProven === 1 && walk.source.provesByTime[partOf(path)]!);
 }
 
-/** A renamed file needs no new room. */
-function growthOf({ source: { index } }: Walk, path: BytePath, status: Status): number {
-  const before = index.get(path) ?? index.get(index.pathsOfInode(status.inode)[0] ?? "");
+/**
+ * A renamed file needs no new room.
+ * @param known its path, if that has a row
+ */
+function growthOf(
+  { source: { index } }: Walk,
+  known: BytePath | undefined,
+  status: Status,
+): number {
+  const path = known ?? index.pathsOfInode(status.inode)[0];
+  const before = path === undefined ? undefined : index.get(path);
   return Math.ceil(
     Math.max(0, Math.min(status.diskBytes, status.size) - (before?.size ?? 0)) / status.links,
   );

@@ -81,8 +81,7 @@ export class OrderApplier {
   async #end(facts: Facts): Promise<void> {
     const file = this.#openFile();
     const { path, order, changedBytes } = file;
-    await file.finish();
-    this.#edits.setFacts(path, facts);
+    await file.finish(facts);
     await this.#link(path, order.names);
     // The other tree keeps a file of its own only where that will spare it work.
     const isPatched = isOwnBase(order) && changedBytes <= order.size / 2 &&

@@ -67,7 +67,7 @@ export class CatchUp {
       return;
     }
     const { folder, name } = this.#edits.spotOf(path);
-    using file = folder.writeFile(name, { isNew: false });
+    using file = folder.writeFile(name);
     const status = newer.status();
     file.truncate(status.size);
     for (const { start, end } of ranges!) {

@@ -4,6 +4,7 @@
  */
 import type { BytePath } from "../../../disks/adapters/byte_paths.ts";
 import type { OpenFile, Range } from "../files/open_file.ts";
+import type { Facts } from "../files/status.ts";
 import { partOf } from "../files/trees.ts";
 import type { OrderOf } from "../messages.ts";
 import { DamagedTree, type TreeEdits } from "./tree_edits.ts";
@@ -20,6 +21,7 @@ export class IncomingFile {
   /** Only for a new inode. */
   readonly #base: OpenFile | undefined;
   #doneUpTo = 0;
+  #writtenUpTo = 0;
 
   private constructor(
     edits: TreeEdits,
@@ -32,7 +34,7 @@ export class IncomingFile {
     this.isInPlace = opened.isInPlace;
     this.#file = opened.file;
     this.#base = opened.base;
-    this.#file.truncate(order.size);
+    if (order.base) this.#file.truncate(order.size);
   }
 
   /** @throws DamagedTree if the base is not as the source knows it */
@@ -42,7 +44,7 @@ export class IncomingFile {
     if (!base) {
       return new IncomingFile(edits, order, {
         path,
-        file: await edits.createFile(path),
+        file: edits.maybeCreateFile(path) ?? await edits.createFile(path),
         isInPlace: false,
       });
     }
@@ -53,7 +55,7 @@ export class IncomingFile {
     const ownLinks = names.filter((name) => edits.trees.status(name)?.id === status.id).length;
     const { folder, name } = edits.spotOf(base.path);
     if (names.includes(base.path) && ownLinks === status.links) {
-      const file = folder.writeFile(name, { isNew: false });
+      const file = folder.writeFile(name);
       return new IncomingFile(edits, order, { path: base.path, file, isInPlace: true });
     }
     edits.room.check(partOf(path), Math.min(order.size, status.diskBytes));
@@ -73,6 +75,7 @@ export class IncomingFile {
     if (bytes) {
       this.#edits.room.take(partOf(this.path), bytes.length);
       this.#file.write(bytes, range.start);
+      this.#writtenUpTo = range.end;
     } else if (this.isInPlace) {
       this.#file.punch(range);
     }
@@ -80,8 +83,12 @@ export class IncomingFile {
     this.changedBytes += range.end - range.start;
   }
 
-  finish(): Promise<void> {
-    return this.#fillUpTo(this.order.size);
+  async finish(facts: Facts): Promise<void> {
+    const { base, size } = this.order;
+    await this.#fillUpTo(size);
+    // A new file has its size from its last write, unless it ends with a hole.
+    if (!base && this.#writtenUpTo !== size) this.#file.truncate(size);
+    this.#file.setFacts(facts);
   }
 
   async #fillUpTo(end: number): Promise<void> {

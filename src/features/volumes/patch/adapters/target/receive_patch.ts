@@ -45,7 +45,7 @@ export async function receivePatch(job: ReceiveJob, line: Line): Promise<Receive
   const { token, summary, busy } = await applying.catch(async (error) => {
     const isDamaged = error instanceof DamagedTree;
     const failed = nexts.map((next) => isDamaged ? { ...next, token: "" } : next);
-    await saveLags(job, failed, false).catch(() => {});
+    await saveLags(job, trees, failed, false).catch(() => {});
     throw error;
   });
   if (isFirst) await makeSpareTrees(edits, parts, new Set(busy));
@@ -53,7 +53,7 @@ export async function receivePatch(job: ReceiveJob, line: Line): Promise<Receive
     token,
     lag: isFirst ? Lag.ofEqualTrees(part, busy) : lag,
   }));
-  await saveLags(job, finished, true);
+  await saveLags(job, trees, finished, true);
   line.send({});
   await line.flush();
   return { ...summary, token, workMs: Math.max(summary.workMs, line.workMs) };
@@ -84,15 +84,17 @@ async function applyOrders(
 /** Flushes the trees, and only then writes what they hold. */
 async function saveLags(
   { parts }: ReceiveJob,
-  trees: readonly Pick<NextTree, "token" | "lag">[],
+  trees: Trees,
+  states: readonly Pick<NextTree, "token" | "lag">[],
   isFinished: boolean,
 ): Promise<void> {
+  trees.forget();
   const directories = parts.map(({ directory }) => directory);
   const disks = new Map(directories.map((directory) => [Deno.statSync(directory).dev, directory]));
   for (const directory of disks.values()) await flushDisk(directory);
   // On FUSE, a flush can be limited to one folder.
   for (const directory of directories) await flushBelowFuse(directory);
-  for (const [part, { token, lag }] of trees.entries()) {
+  for (const [part, { token, lag }] of states.entries()) {
     const { isOpenEnded, differences } = lag;
     writeLag(parts[part]!.directory, { token, isFinished, isOpenEnded, differences });
   }

@@ -1,6 +1,6 @@
 /**
- * The changes that the target makes to its trees. None of them changes a folder's time, and none
- * writes into an inode that another tree has too.
+ * The changes that the target makes to its trees. None of them writes into an inode that another
+ * tree has too. A folder has its old time again once the trees have closed it.
  */
 import { FleetError } from "@/src/base/errors.ts";
 import { type BytePath, textPath } from "../../../disks/adapters/byte_paths.ts";
@@ -44,16 +44,22 @@ export class TreeEdits {
       await this.remove(`${path}/${name}`);
     }
     const { folder, name } = this.spotOf(path);
-    folder.keepingTime(() => folder.remove(name, status));
+    folder.keepTime();
+    folder.remove(name, status);
     await this.breathe();
   }
 
   /** Puts a new entry in the place of whatever is there. */
   async replace<T>(path: BytePath, create: (folder: Folder, name: BytePath) => T): Promise<T> {
     await this.remove(path);
+    return this.#create(path, create);
+  }
+
+  #create<T>(path: BytePath, create: (folder: Folder, name: BytePath) => T): T {
     this.room.take(partOf(path), ENTRY_BYTES);
     const { folder, name } = this.spotOf(path);
-    return folder.keepingTime(() => create(folder, name));
+    folder.keepTime();
+    return create(folder, name);
   }
 
   /** Makes the entry a folder, and keeps what is in one. */
@@ -62,8 +68,18 @@ export class TreeEdits {
     await this.replace(path, (folder, name) => folder.createFolder(name));
   }
 
-  createFile(path: BytePath): Promise<OpenFile> {
-    return this.replace(path, (folder, name) => folder.writeFile(name, { isNew: true }));
+  /** Puts an empty file in the place of whatever is there. */
+  async createFile(path: BytePath): Promise<OpenFile> {
+    await this.remove(path);
+    const file = this.maybeCreateFile(path);
+    if (!file) throw new DamagedTree(this.trees.localOf(path));
+    return file;
+  }
+
+  /** Undefined if the name is taken. That spares a new file the search for an old one. */
+  maybeCreateFile(path: BytePath): OpenFile | undefined {
+    if (this.trees.isRoot(path)) return undefined;
+    return this.#create(path, (folder, name) => folder.maybeCreateFile(name));
   }
 
   setFacts(path: BytePath, facts: Facts): void {
