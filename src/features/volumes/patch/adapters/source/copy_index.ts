@@ -13,11 +13,14 @@ import { parentOf } from "../files/trees.ts";
 /** SQLite takes at most 1 GB in a row. This many hashes take 16 MiB, and cover 32 GiB of a file. */
 const HASHES_PER_ROW = 2 * 1024 * 1024;
 
+const DUE_PER_QUERY = 32;
+
 /** A change of an existing table needs another `INDEX_FORMAT` in `patch_sender.ts`. */
 const TABLES = `
   pragma locking_mode = exclusive;
   pragma journal_mode = truncate;
   pragma temp_store = memory;
+  pragma cache_size = -16384;
   create table if not exists state (json text not null);
   create table if not exists entries (
     path text not null unique, parent text not null, type text not null, size integer not null,
@@ -97,6 +100,8 @@ export class CopyIndex {
   readonly #statements = new Map<string, StatementSync>();
   /** A path that has a folder's row. Most questions are about the same folder as the last. */
   #lastFolder: BytePath | undefined;
+  /** The first rows of the table `due`, last first. */
+  #nextDue: DuePath[] = [];
 
   constructor(file: string) {
     this.#file = file;
@@ -253,13 +258,20 @@ export class CopyIndex {
   }
 
   markDue({ rank, path, inode, growth }: DuePath): void {
+    this.#nextDue = [];
     this.#run("insert or replace into due values (?, ?, ?, ?)", rank, path, inode, growth);
   }
 
-  /** Takes the first due path. A folder comes before what is in it. */
+  /**
+   * Takes the first due path. A folder comes before what is in it.
+   * @param fromRank must stay the same until no path is left
+   */
   takeDue(fromRank: number = RANKS.folder): DuePath | undefined {
-    const query = "select * from due where rank >= ? order by rank, path limit 1";
-    const [due] = this.#all<DuePath>(query, fromRank);
+    const query = "select * from due where rank >= ? order by rank, path limit ?";
+    if (this.#nextDue.length === 0) {
+      this.#nextDue = this.#all<DuePath>(query, fromRank, DUE_PER_QUERY).reverse();
+    }
+    const due = this.#nextDue.pop();
     if (due) this.#run("delete from due where rank = ? and path = ?", due.rank, due.path);
     return due;
   }
@@ -269,6 +281,7 @@ export class CopyIndex {
   }
 
   markSent(path: BytePath): void {
+    this.#nextDue = this.#nextDue.filter((due) => due.rank !== RANKS.other || due.path !== path);
     this.#run("delete from due where rank = ? and path = ?", RANKS.other, path);
   }
 

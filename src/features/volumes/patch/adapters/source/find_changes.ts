@@ -49,7 +49,13 @@ export class ChangeFinder {
   /** Marks all that has changed as due, and has new folders watched before they are read. */
   async findWhileLive(): Promise<void> {
     for (let walks = 1;; walks++) {
-      await this.walk(await this.notices());
+      const notices = await this.notices();
+      // A new watch first gets the folders of the last walk, so that one more walk is enough. That
+      // one covers everything, and so also the notices about those folders.
+      if (notices.watch === "lost" && await this.extendWatch()) {
+        await this.#source.line.ask({ want: "notices", identity: this.#identity() });
+      }
+      await this.walk(notices);
       if (!await this.extendWatch() || walks === MAX_WALKS) return;
     }
   }
@@ -71,7 +77,10 @@ export class ChangeFinder {
     const paths = [...noticed, ...suspects];
     suspects.clear();
     if (!takesAnyStamp) { for (const path of inPatch(touched)) markTouched(source, path); }
-    const onWatchable = watch === "none" ? undefined : (path: string) => this.#watchable.add(path);
+    const isRefused = watch === "none" && this.wantsWatch;
+    const onWatchable = this.canWatch && !isRefused
+      ? (path: string) => this.#watchable.add(path)
+      : undefined;
     // A single file, or a mounted one, is written through a name in another folder.
     if (watch === "lost") { for (const { path } of this.#mounts()) onWatchable?.(bytePath(path)); }
     await walkChanges({ source, takesAnyStamp, onWatchable }, paths);
@@ -79,6 +88,7 @@ export class ChangeFinder {
 
   /** Returns whether any watch is new. The next notices then have its path. */
   async extendWatch(): Promise<boolean> {
+    if (!this.wantsWatch) return false;
     const all = [...this.#watchable];
     this.#watchable.clear();
     let isAnyNew = false;
