@@ -55,8 +55,7 @@ const BY_NAME = new Map([
   ["src/adapters/host/run_helper.ts", "command"],
   // Coreutils, or rsync in their place.
   ["src/features/volumes/disks/adapters/coreutils.ts", "program"],
-  ["src/features/volumes/disks/adapters/folders.ts", "program!"],
-  ["src/features/volumes/disks/adapters/copy_paths.ts", "program!"],
+  ["src/features/volumes/disks/adapters/copy_at_rest.ts", "program!"],
   // fleet itself.
   ["src/adapters/reader/reader_process.ts", "command"],
   ["src/features/volumes/patch/adapters/agent/helper_process.ts", "own.command"],

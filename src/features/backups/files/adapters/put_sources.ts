@@ -14,7 +14,8 @@ import {
   isDirectory,
   realPath,
 } from "@/src/features/volumes/disks/adapters/path_facts.ts";
-import { copyTree, sizeOf } from "@/src/features/volumes/disks/adapters/folders.ts";
+import { copyTree } from "@/src/features/volumes/disks/adapters/copy_at_rest.ts";
+import { sizeOf } from "@/src/features/volumes/disks/adapters/folders.ts";
 import type { LocalVolume } from "@/src/features/volumes/inventory/adapters/engine_volumes.ts";
 import { treeMissing } from "@/src/features/volumes/kept/adapters/kept_source.ts";
 import { checkAsideMounts, listAside } from "@/src/features/volumes/set_aside/adapters/entries.ts";

@@ -12,7 +12,7 @@ import { find, walk } from "../../disks/adapters/walk.ts";
 import { keyOf } from "../../disks/adapters/own_folder.ts";
 import { roomAt } from "../../disks/adapters/path_facts.ts";
 import { amendNote, type Aside, listAside, timeOfAside } from "../../set_aside/adapters/entries.ts";
-import { copyPaths } from "../../disks/adapters/copy_paths.ts";
+import { copyPaths } from "../../disks/adapters/copy_at_rest.ts";
 import { clonesIn } from "../../disks/adapters/clone_trial.ts";
 import { DATABASE_FILE, MAYBE_DATABASE } from "../../inventory/adapters/data_traits.ts";
 import {

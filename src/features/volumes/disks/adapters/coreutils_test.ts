@@ -9,7 +9,8 @@ const { test } = needing("mount rights", "rsync", "python3");
 
 /** It runs in a process of its own, because other tests share the variable `PATH`. */
 const WORK = `
-  import { copyTree, flush } from "${import.meta.resolve("./folders.ts")}";
+  import { copyTree } from "${import.meta.resolve("./copy_at_rest.ts")}";
+  import { flush } from "${import.meta.resolve("./folders.ts")}";
   import { OpenFolder } from "${import.meta.resolve("./open_folder.ts")}";
   import { treeSource } from "${import.meta.resolve("../../replace/adapters/tree_source.ts")}";
   const [root] = Deno.args;

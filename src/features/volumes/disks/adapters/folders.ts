@@ -1,5 +1,5 @@
 /**
- * Examines, creates, copies, measures and deletes the folders that hold people's data. Long work
+ * Examines, creates, measures and deletes the folders that hold people's data. Long work
  * runs in programs such as `rm` and `du`, so that it does not block the agent.
  */
 import { FleetError } from "@/src/base/errors.ts";
@@ -8,7 +8,6 @@ import { silentMounts } from "./silent_mounts.ts";
 import { isWorkName, WORK_PATTERNS } from "./work_folder_names.ts";
 import { MeasuredCommand } from "@/src/adapters/host/progress.ts";
 import { makeOpenFolders } from "@/src/adapters/host/open_folders.ts";
-import { copyCommand } from "./coreutils.ts";
 import { flushBelowFuse, flushFileSystem } from "./flushes.ts";
 import type { NewFolder } from "../new_folder.model.ts";
 
@@ -99,19 +98,6 @@ function checkDeleted(path: string, { success, stderr }: Deno.CommandOutput): vo
   // People with the role viewer can read this reason, so it leaves out the file's name.
   const reason = new TextDecoder().decode(stderr).split("\n")[0]!.split(": ").at(-1);
   throw new FleetError("unavailable", `${path} could not be deleted: ${reason}`);
-}
-
-/** Replaces `to` with a copy of a folder or file. A copy that fails is removed. */
-export async function copyTree(from: string, to: string): Promise<void> {
-  await removeTree(to);
-  const [program, ...args] = await copyCommand();
-  const { success, stderr } = await new MeasuredCommand(program!, {
-    args: [...args, from, to],
-    env: { LC_ALL: "C" },
-  }).output();
-  if (success) return;
-  await discardTree(to);
-  throw new FleetError("unavailable", new TextDecoder().decode(stderr).split("\n")[0]!);
 }
 
 /**

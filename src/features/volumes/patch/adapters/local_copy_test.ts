@@ -187,6 +187,19 @@ for (const [title, mount] of Object.entries({ ...DISKS, FUSE })) {
   }
 }
 
+test("a live pass finds a write through a new hard link, which no watch reports", () =>
+  withFolder(async (root, sh) => {
+    await sh(`mkdir data; mount -t tmpfs none data; ${EMPTY}; echo old >data/a/file`);
+    using _ = withoutMargin(5_000);
+    await using copy = copyIn(root);
+    await copy.pass(LIVE);
+    await sh("echo newer >data/b/newest");
+    await copy.pass(LIVE);
+    await sh("cd data; ln a/file link; echo new >link; rm link");
+    for (const pass of [LIVE, LAST]) await copy.pass(pass);
+    await assertExact(root);
+  }));
+
 test("a mount that appears in many files is copied, although no watch reports it", () =>
   withFolder(async (root, sh) => {
     await sh(`mkdir data copy; mount -t tmpfs none copy; cd data; ${FILL_LIBRARY}`);

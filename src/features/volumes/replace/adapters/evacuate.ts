@@ -14,7 +14,7 @@ import { planAside } from "./old_data.ts";
 import { diskOf, roomAt } from "../../disks/adapters/path_facts.ts";
 import { makeWorkFolder, newWorkPath } from "../../disks/adapters/work_folders.ts";
 import { type AreaPlan, noRoomForOldFiles } from "./area_plan.ts";
-import { copyPaths } from "../../disks/adapters/copy_paths.ts";
+import { copyPaths } from "../../disks/adapters/copy_at_rest.ts";
 
 export interface Evacuated {
   readonly area: Area;

@@ -13,8 +13,8 @@ import {
 } from "../../set_aside/adapters/entries.ts";
 import { keepEmptyData } from "../../set_aside/adapters/empty_data.ts";
 import { isStrictlyWithin } from "../../disks/adapters/byte_paths.ts";
+import { copyTree } from "../../disks/adapters/copy_at_rest.ts";
 import {
-  copyTree,
   discardTree,
   exists,
   flush,

@@ -8,7 +8,7 @@ import { listTree } from "./entries.ts";
 import { firstLink } from "../../disks/adapters/path_facts.ts";
 import type { Source } from "./source.ts";
 import { MeasuredCommand } from "@/src/adapters/host/progress.ts";
-import { copyPaths } from "../../disks/adapters/copy_paths.ts";
+import { copyPaths } from "../../disks/adapters/copy_at_rest.ts";
 
 /**
  * Makes a `Source` of trees. `origins` has the tree of each volume or folder, `isMovable` allows

@@ -3,7 +3,8 @@
  * empties them again. Each is an empty folder or file `fleet-volumes/empty/NAME@TIME`, with the
  * owner and mode of then. It has nothing to rescue or to prune, so no list shows it.
  */
-import { copyTree, flush, namesIn, removeTree } from "../../disks/adapters/folders.ts";
+import { copyTree } from "../../disks/adapters/copy_at_rest.ts";
+import { flush, namesIn, removeTree } from "../../disks/adapters/folders.ts";
 import { nameOfKey } from "../../disks/adapters/own_folder.ts";
 
 /** How many are kept of each volume or folder. That is more than a stack has restores to undo. */

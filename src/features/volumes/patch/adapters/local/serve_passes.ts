@@ -1,9 +1,10 @@
 /** The job of a helper that is both ends of a patch. Its index lasts from pass to pass. */
 import { dirname } from "node:path";
+import { FleetError, messageOf } from "@/src/base/errors.ts";
 import type { BytePath } from "../../../disks/adapters/byte_paths.ts";
 import { provesByTime } from "../../../disks/adapters/file_systems.ts";
 import { Trees } from "../files/trees.ts";
-import type { CopyJob, Pass } from "../jobs.ts";
+import type { CopyJob, Notices, Pass } from "../jobs.ts";
 import type { Line } from "../line.ts";
 import { CopyIndex, RANKS, UNREAD } from "../source/copy_index.ts";
 import { ChangeFinder } from "../source/find_changes.ts";
@@ -15,13 +16,21 @@ import { StampProofs } from "../source/stamp_proofs.ts";
 import { lockDirectory } from "../target/tree_edits.ts";
 import { ensureRoots, LocalTarget } from "./local_target.ts";
 
+const ALL_PATHS: Notices = { watch: "lost", changed: [], touched: [] };
+
 export async function servePasses(job: CopyJob, line: Line): Promise<never> {
   using index = new CopyIndex(job.index);
   const passes = new Passes(job, index, line);
   while (true) {
-    await passes.run(await line.fromAgent<Pass>());
+    await passes.run(await line.fromAgent<Pass>()).catch(throwWithRoomFact);
     await line.tell({ result: {} });
   }
+}
+
+/** The index mostly shares a disk with the copy, and can be the first to find that full. */
+function throwWithRoomFact(error: unknown): never {
+  if (!messageOf(error).endsWith("database or disk is full")) throw error;
+  throw new FleetError("unavailable", messageOf(error), { facts: { lacksRoom: true } });
 }
 
 class Passes {
@@ -73,7 +82,7 @@ class Passes {
     if (isFirst) { for (const { path } of trees.roots) await this.#learn(path); }
     const mountings = distrustEarlierMountings(this.#source);
     if (!isFirst) await this.#finder.findRolledBack(this.#newest ?? newestRows(this.#source));
-    await (isLive ? this.#copyLive() : this.#copyPaused());
+    await (isLive ? this.#copyLive({ isFirst }) : this.#copyPaused());
     index.state = { ...index.state, mountings, beganAtMs };
     this.#newest = isLive ? newestRows(this.#source) : undefined;
   }
@@ -89,11 +98,13 @@ class Passes {
     for (const name of trees.namesIn(path)) await this.#learn(`${path}/${name}`);
   }
 
-  /** A new watch begins with a walk over everything, which must not fall into the pause. */
-  async #copyLive(): Promise<void> {
+  async #copyLive({ isFirst }: { readonly isFirst: boolean }): Promise<void> {
     const wasWatched = this.#finder.wantsWatch;
     await this.#finder.findWhileLive();
+    // The watch misses a write through a hard link that is new, and lies outside of the data.
+    if (wasWatched && !isFirst) await this.#finder.walk(ALL_PATHS, { takesAnyStamp: true });
     await this.#copyDue({ isPaused: false });
+    // A new watch begins with a walk over everything, which must not fall into the pause.
     if (wasWatched || !this.#finder.wantsWatch) return;
     await this.#finder.findWhileLive();
     await this.#copyDue({ isPaused: false });

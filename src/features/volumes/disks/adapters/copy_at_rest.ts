@@ -1,4 +1,4 @@
-/** Copies files and folders of this node with `cp`, with all their attributes. */
+/** Copies files that no program changes meanwhile, once, with `cp` and with all their attributes. */
 import { Buffer } from "node:buffer";
 import { dirname } from "node:path";
 import { FleetError } from "@/src/base/errors.ts";
@@ -8,7 +8,19 @@ import { isDirectory } from "./path_facts.ts";
 import { textPath } from "./byte_paths.ts";
 import { MeasuredCommand } from "@/src/adapters/host/progress.ts";
 import { outputOf } from "@/src/adapters/host/child_output.ts";
-import { copyListCommand } from "./coreutils.ts";
+import { copyCommand, copyListCommand } from "./coreutils.ts";
+import { discardTree, removeTree } from "./folders.ts";
+
+/** Replaces `to` with a copy of a folder or file. A copy that fails is removed. */
+export async function copyTree(from: string, to: string): Promise<void> {
+  await removeTree(to);
+  try {
+    await runCopy([...await copyCommand(), from, to]);
+  } catch (error) {
+    await discardTree(to);
+    throw error;
+  }
+}
 
 /**
  * Copies each absolute path, which has one character for each byte, to `root` + path. One run of
@@ -19,7 +31,18 @@ export async function copyPaths(
   root: string,
   signal: AbortSignal,
 ): Promise<void> {
-  const [program, ...args] = await copyListCommand(root);
+  // `cp` runs in `/`, and reads relative paths that each end with a zero byte.
+  const input = paths.map((path) => Buffer.from(`${path.slice(1)}\0`, "latin1"));
+  await runCopy(await copyListCommand(root), input, signal);
+  await copyAttributesOfParents(paths, root);
+}
+
+/** @throws FleetError unavailable, with the program's first complaint */
+async function runCopy(
+  [program, ...args]: readonly string[],
+  input: readonly Uint8Array[] = [],
+  signal: AbortSignal = new AbortController().signal,
+): Promise<void> {
   const cp = new MeasuredCommand(program!, {
     args,
     cwd: "/",
@@ -28,13 +51,10 @@ export async function copyPaths(
     stderr: "piped",
     signal,
   }).spawn();
-  // `cp` runs in `/`, and reads relative paths that each end with a zero byte.
-  const input = paths.map((path) => Buffer.from(`${path.slice(1)}\0`, "latin1"));
   ReadableStream.from(input).pipeTo(cp.stdin).catch(() => {});
   const { success, stderr } = await outputOf(cp);
   signal.throwIfAborted();
   if (!success) throw new FleetError("unavailable", Buffer.from(stderr).toString().split("\n")[0]!);
-  await copyAttributesOfParents(paths, root);
 }
 
 /** `cp` creates the parent folders of the copied paths without their extended attributes. */
