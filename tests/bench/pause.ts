@@ -6,7 +6,7 @@ import { OneContainer, withBackups } from "../support/backup_node.ts";
 import { withFolder } from "../support/changing_trees.ts";
 import { printTable, timed } from "./figures.ts";
 import { PatchPair } from "../support/patch_pair.ts";
-import { startInnerHelper } from "@/tests/support/inner_helper.ts";
+import { startInnerHelper } from "../support/inner_helper.ts";
 import { LocalCopy } from "@/src/features/volumes/patch/adapters/agent/local_copy.ts";
 
 const FILES = Number(Deno.env.get("FILES") ?? 150_000);
