@@ -20,7 +20,8 @@ import { globalServices, tasksOnNetwork } from "../../model/relations.ts";
 import { isTerminal } from "../../model/tasks/task_state.ts";
 import type { Applied, View } from "../../model/view.ts";
 import type { Reconciler } from "./control_loop.ts";
-import { placeOfSlot } from "../../core/data/location/places.ts";
+import { dataNames } from "../../model/data/task_data.ts";
+import { placeOfSlot, placeOn } from "../../core/data/location/places.ts";
 import { holdOf, type Task } from "../../model/tasks/task.ts";
 import type { Volume, VolumePlace } from "../../model/data/volume.ts";
 import { switchSubnet } from "../../core/orchestrator/next_subnet.ts";
@@ -125,6 +126,10 @@ export function enforcerReconciler(random: Random): Reconciler {
       if (change.table === "task" && change.object.Status.State === "assigned") {
         if (mustLeaveData(view, change.object)) yield change.object.NodeID!;
       }
+      // The end of the last task with lost data stops the users of the intact rest.
+      if (change.table === "task" && hasEndedWithoutData(view, change.object)) {
+        yield change.object.NodeID!;
+      }
       yield* nodesThatMayClose(change, view);
       if (change.table !== "node" || change.op === "remove") return;
       if (concernsEnforcer(change.object, change.previous)) yield change.object.ID;
@@ -141,6 +146,11 @@ function nodesThatMayClose({ table, object, previous }: Applied, view: View): st
   if (table !== "service" || !previous || !hasUnknownPorts(view, object)) return [];
   if (isSameJson(object.Spec.Labels, previous.Spec.Labels)) return [];
   return [...view.tasksOfService(object.ID)].flatMap(({ NodeID }) => NodeID ?? []);
+}
+
+function hasEndedWithoutData(view: View, task: Task): boolean {
+  return !isLive(task) &&
+    dataNames(task).some((name) => placeOn(view.get("volume", name), task.NodeID ?? "")?.GoneAt);
 }
 
 /** Whether data is lost or being replaced, or a slot has got data on another node. */

@@ -20,7 +20,7 @@ import {
 import { placeOn } from "../location/places.ts";
 import { hasEveryWrite, stopAfterCopy } from "./last_copies.ts";
 import { MIN_FAILOVER_MS } from "./lease.ts";
-import { lostPartOf } from "./lost_parts.ts";
+import { isTooOldForRest, lostPartOf } from "./lost_parts.ts";
 import { hasLeft, hasShutDown, hasStopped } from "./stopped_writers.ts";
 import { fitOfTasks } from "../../scheduler/fit.ts";
 import { usersOn } from "../location/node_tasks.ts";
@@ -55,7 +55,8 @@ export function dueFailovers(
   for (const set of copiedSets(view)) {
     if (!isLostForGood(view, set, nowMs, lapses.get(set.from))) continue;
     const copy = usableCopy(view, set);
-    if (copy && needsNoPerson(view, set, copy)) due.push({ set, nodeId: copy.nodeId });
+    if (!copy || isTooOldForRest(view, set, copy, nowMs)) continue;
+    if (needsNoPerson(view, set, copy)) due.push({ set, nodeId: copy.nodeId });
   }
   return due;
 }

@@ -9,6 +9,7 @@ import type { View } from "../../../model/view.ts";
 import { copiedSetOf } from "../failover/copied_sets.ts";
 import { usableCopy } from "../failover/failovers.ts";
 import { whyCopyIsTooOld, whyNotAutomatic } from "../failover/lease_notes.ts";
+import { isTooOldForRest } from "../failover/lost_parts.ts";
 import { placeOn } from "../location/places.ts";
 import { isReady } from "../location/reach.ts";
 import type { WayOut } from "./loss.ts";
@@ -37,8 +38,11 @@ function whyNoFailover({ view, lost, nowMs }: TaskWithLoss): string | undefined 
   // The set is all data that would fail over together with the lost data.
   const set = copiedSetOf(view, lost.name, lost.nodeId);
   if (!set) return undefined;
-  if (isReady(view, lost.nodeId)) return whyCopyIsTooOld(view, set);
-  return whyNotAutomatic(view, set, nowMs) ?? usableCopy(view, set)?.appObstacle;
+  const copy = usableCopy(view, set);
+  if (!isReady(view, lost.nodeId)) return whyNotAutomatic(view, set, nowMs) ?? copy?.appObstacle;
+  const isOld = copy && isTooOldForRest(view, set, copy, nowMs);
+  return whyCopyIsTooOld(view, set) ??
+    (isOld ? "the copy is old, and would also replace data that is intact" : undefined);
 }
 
 /** A way out in words. A backup of a whole stack can be restored in two ways. */

@@ -89,7 +89,7 @@ export function waitsForWork(view: View, volume: Volume): Wait {
 /** Explains why a task waits whose own data is intact. The users of the lost data have the advice. */
 export const waitsForLostPart = (name: string): Wait => ({
   Kind: "data-busy",
-  Problem: `waits, because ${dataTitle(name)} is lost, and its own data fails over with it`,
+  Problem: `waits, because ${dataTitle(name)} is lost, and a failover would replace its data too`,
 });
 
 /** A failover cannot put its copy in place while a container outside fleet uses the data there. */
