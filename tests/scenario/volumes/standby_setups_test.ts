@@ -7,6 +7,7 @@ import { splitByApp } from "@/src/features/volumes/standby/core/failover_job.ts"
 import type { ControlContext } from "@/src/core/control/context.ts";
 import { checkpoints } from "@/src/features/volumes/checkpoints/checkpoint_records.core.ts";
 import { dataAdvice } from "@/src/model/data/data_waits.ts";
+import { jobsOfKind } from "@/src/model/job.ts";
 import { RULES_LABEL } from "@/src/model/stacks/compose_labels.ts";
 import { standbyState } from "@/src/core/data/standby/standby_state.ts";
 import { failoverText } from "@/src/model/stacks/standby_words.ts";
@@ -202,5 +203,31 @@ Deno.test("under Swarm's rules, only the services with data are promised the sta
     text(),
     "If its machine dies, it starts on n2 by itself after 48 s; " +
       "services without data may start on another machine",
+  );
+});
+
+Deno.test("an app moves home before that node has reported the end of its old tasks", async () => {
+  const cluster = await (await new Cluster().up(SHOP)).withStandby();
+  await cluster.cutPower();
+  cluster.set("n1", { Status: { State: "ready" } });
+  const { Moves } = cluster.perform("stack.move", { name: "s", to: "n1" });
+  assert.deepEqual(Moves.flatMap(({ Names }) => Names), ["/srv/files", "s_db"]);
+});
+
+Deno.test("an unfinished failover goes on when its machine has joined again", async () => {
+  const cluster = await (await new Cluster().up({ db: "volumes: [db:/d]" })).withStandby();
+  cluster.put("n2", "other");
+  cluster.create("neighbour", ["other"], { where: "==n2" });
+  cluster.lose("n1");
+  await cluster.run();
+  cluster.perform("volume.take-over", { name: "s_db", nodeId: "n2" });
+  cluster.lose("n2");
+  cluster.set("n2", { HostnameReleased: true });
+  cluster.join("new", cluster.disks.get("n2"), "n2");
+  await cluster.run();
+  cluster.perform("volume.taken-over", { names: [], nodeId: "n2" });
+  assert.deepEqual(
+    jobsOfKind(cluster.store, ["failover"]).map(({ NodeID, Names }) => [NodeID, Names]),
+    [["new", ["s_db"]]],
   );
 });

@@ -103,7 +103,6 @@ export const LOST_MACHINE: Scene = {
     { fleet: "volume reset lost" },
     { run: "fleet lab start --name $LAB h2", on: "outside" },
     { run: "eventually 'fleet node ls | grep h2.*Ready'" },
-    { run: "eventually 'fleet stack home --dry-run shop &>plan && ! grep cannot plan'" },
     { fleet: "stack home --yes shop" },
     { run: "fleet stack standby --off shop; fleet service rm --yes copied lost" },
     { run: `eventually '[ -z "$(docker ps -aq -f name=copied)" ]'` },

@@ -8,7 +8,7 @@ import { dataNames, dataTitle, isFolder } from "@/src/model/data/task_data.ts";
 import { isTerminal } from "@/src/model/tasks/task_state.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Volume, VolumePlace } from "@/src/model/data/volume.ts";
-import { placeOn, slotsWithDataOn, timeOfUse } from "@/src/core/data/location/places.ts";
+import { isLeft, placeOn, slotsWithDataOn, timeOfUse } from "@/src/core/data/location/places.ts";
 import { nameOfNode, nameOfPlace } from "@/src/core/data/waits/phrases.ts";
 import { withPlace } from "@/src/core/data/location/uses.ts";
 import type { ControlContext } from "@/src/core/control/context.ts";
@@ -113,12 +113,19 @@ export function choosePlace(
   return first;
 }
 
+/**
+ * The running tasks that tie the data to the node. A node that returns after a failover has yet to
+ * report the end of its old tasks, so those do not count.
+ */
+export function tyingUsers(view: View, volume: Volume, nodeId: string): Task[] {
+  const isOld = ({ DesiredState }: Task) => DesiredState !== "running" && isLeft(volume, nodeId);
+  return (runningUsers(view, nodeId).get(volume.ID) ?? [])
+    .filter((task) => !isOld(task) && !readsEverywhere(view, task, volume.ID));
+}
+
 /** The places that running tasks use, or else those that slots used last, or else all places. */
 function likeliestPlaces(view: View, volume: Volume, places: VolumePlace[]): VolumePlace[] {
-  const inUse = places.filter(({ NodeID }) =>
-    runningUsers(view, NodeID).get(volume.ID)
-      ?.some((task) => !readsEverywhere(view, task, volume.ID))
-  );
+  const inUse = places.filter(({ NodeID }) => tyingUsers(view, volume, NodeID).length > 0);
   if (inUse.length > 0) return inUse;
   const withSlots = places.filter(({ NodeID }) => slotsWithDataOn(volume, NodeID).length > 0);
   return withSlots.length > 0 ? withSlots : places;

@@ -20,7 +20,7 @@ import { tasksOn, usersOn } from "@/src/core/data/location/node_tasks.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { dataOf, nextTaskOf, serviceOfSlot } from "@/src/core/data/location/task_data.ts";
 import { find } from "@/src/core/control/lookup.ts";
-import { findVolume, runningUsers } from "../../inventory/core/volume_records.ts";
+import { findVolume, runningUsers, tyingUsers } from "../../inventory/core/volume_records.ts";
 import { isOutsideReader, readsEverywhere } from "@/src/core/data/location/readers.ts";
 import { liesIn, linkedOut } from "@/src/core/data/location/real_paths.ts";
 import { foldersReadInPart, folderTies } from "@/src/core/data/location/project_folders.ts";
@@ -254,11 +254,9 @@ function siblingOn(view: View, name: string, from: string, to: string): string |
 
 /** The slot that uses a volume's data on a node, or will use it when its next task starts. */
 function ownerOn(view: View, name: string, nodeId: string): string | undefined {
-  const task = runningUsers(view, nodeId).get(name)?.find((user) =>
-    !readsEverywhere(view, user, name)
-  );
-  if (task) return slotName(task);
   const volume = findVolume(view, name);
+  const [task] = tyingUsers(view, volume, nodeId);
+  if (task) return slotName(task);
   const wantedTasks = [...view.all("task")].filter(({ DesiredState, Status }) =>
     ["ready", "running"].includes(DesiredState) && !isTerminal(Status.State)
   );

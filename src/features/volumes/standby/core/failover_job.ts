@@ -13,6 +13,7 @@ import { jobsOfKind } from "@/src/model/job.ts";
 import { type Infer, list, obj, oneOf, str } from "@/src/model/json.ts";
 import { timeMs, timeText } from "@/src/model/meta.ts";
 import { commonJobFields } from "@/src/model/stored_job.ts";
+import type { Volume } from "@/src/model/data/volume.ts";
 import type { View } from "@/src/model/view.ts";
 
 const FailoverRow = obj({
@@ -84,27 +85,29 @@ export function addFailover(tx: Transaction, NodeID: string, names: readonly str
   }
 }
 
-/** Takes the data whose failover has ended out of the node's jobs. A job without data ends. */
+/**
+ * Takes the data whose failover has ended out of the node's jobs. A job without data ends. If the
+ * machine has joined again, its marks have gone to the new node, which gets a job for them.
+ */
 export function dropEndedFailovers(tx: Transaction, nodeId: string): void {
   for (const job of jobsOfKind(tx, ["failover"]).filter(({ NodeID }) => NodeID === nodeId)) {
     const Names = pendingNames(tx, job);
     if (Names.length === 0) tx.remove("job", job.ID);
     else if (Names.length < job.Names.length) putJob(tx, { ...job, Names });
   }
+  for (const volume of tx.all("volume")) ensureJobsOf(tx, volume);
+}
+
+function ensureJobsOf(tx: Transaction, { ID: name, Places }: Volume): void {
+  for (const { NodeID } of Places.filter(({ Adopting }) => Adopting)) {
+    const hasJob = jobsOfKind(tx, ["failover"])
+      .some((job) => job.NodeID === NodeID && job.Names.includes(name));
+    if (!hasJob) addFailover(tx, NodeID, [name]);
+  }
 }
 
 /** Before the migration, only the marks tell of a failover. */
-export const failoverMigration: Migration = {
-  to: 8,
-  table: "volume",
-  convert(tx, { ID: name, Places }) {
-    for (const { NodeID } of Places.filter(({ Adopting }) => Adopting)) {
-      const hasJob = jobsOfKind(tx, ["failover"])
-        .some((job) => job.NodeID === NodeID && job.Names.includes(name));
-      if (!hasJob) addFailover(tx, NodeID, [name]);
-    }
-  },
-};
+export const failoverMigration: Migration = { to: 8, table: "volume", convert: ensureJobsOf };
 
 /**
  * Splits the data of failovers that were decided at the same time, so that an app whose copy cannot
