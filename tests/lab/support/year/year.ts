@@ -25,8 +25,10 @@ export interface YearTotals {
 
 /** Events strike at any time between two copies. */
 const OLDEST_COPY_MS = 58_000;
-/** The longest that an app waits for a home that has often been lost, and time for its move. */
-const LAST_RETURN_MS = 20 * 60_000;
+/** The longest that the owner waits for a return to a home that has often been lost. */
+const LONGEST_WAIT_MINUTES = 15;
+/** That wait, and time for the move. */
+const LAST_RETURN_MS = (LONGEST_WAIT_MINUTES + 5) * 60_000;
 
 /** Every kind has its turn before any has the next. */
 function eventsOfYear(random: Random, { months, only }: YearOptions): EventKind[] {
@@ -44,7 +46,11 @@ async function machineFor(lab: HomeLab, random: Random, isFirst: boolean): Promi
 /** After a failover, types the command that `fleet status` names for the return. */
 async function bringShopHome(lab: HomeLab): Promise<void> {
   const { Home } = await lab.app("shop");
-  if (Home?.Kind !== "away" || Home.Return !== "after-failover") return;
+  if (Home?.Kind !== "away") return;
+  // After a last copy the shop returns by itself, but to a home with many losses only in an hour.
+  const [, minutes = 0] = /returns by itself in (\d+) min/.exec(Home.ReturnText) ?? [];
+  if (Number(minutes) > LONGEST_WAIT_MINUTES) await lab.type(`fleet stack move shop ${HOMES.shop}`);
+  if (Home.Return !== "after-failover") return;
   const [command] = /fleet stack move .*/.exec(Home.ReturnText) ?? [];
   assert(command, `status names no command: ${Home.ReturnText}`);
   await lab.type(command);
