@@ -13,7 +13,7 @@ import { writtenModel, type WrittenOptions } from "@/src/core/stack/load/written
 import type { Value, Values } from "@/src/core/stack/yaml/yaml_source.ts";
 import type { FileContext } from "@/src/features/stacks/read/client/file_context.ts";
 import { findCompose } from "@/src/features/stacks/read/client/find_compose.ts";
-import { unknownService } from "@/src/features/stacks/request/request.model.ts";
+import { unknownService } from "@/src/features/stacks/request/unknown_service.model.ts";
 import { composeFlags, type ProjectFlags } from "../project/project_flags.ts";
 
 /**

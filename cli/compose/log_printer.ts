@@ -3,12 +3,13 @@ import { concatBytes } from "@/src/base/concat_bytes.ts";
 import { readLines } from "@/src/base/lines.ts";
 import { readLogBatches } from "@/src/base/log_frames.ts";
 import { printableLine } from "@/src/base/printable.ts";
+import { runPool } from "@/src/base/worker_pool.ts";
 import type { ApiTask } from "@/src/client/api_types.ts";
 import { ApiError, ignoreMissing, type Query } from "@/src/client/client.ts";
 import { segment } from "@/src/client/query.ts";
 import { CONTAINER_NAME_LABEL } from "@/src/model/stacks/compose_labels.ts";
 import { parseLogLine } from "../render/log_line.ts";
-import { sourceOf } from "../service/logs.ts";
+import { sourceOf } from "../service/log_source.ts";
 import type { VerbContext } from "../verb.ts";
 import type { ProjectService } from "./project.ts";
 
@@ -46,6 +47,8 @@ const [SPACE, NEWLINE] = [32, 10];
 const MAX_TERMINAL_LINE = 1024 * 1024;
 /** The next look at a log begins this long before its newest line: nodes' clocks differ. */
 const OVERLAP_MS = 5_000;
+/** The most logs that are requested while an earlier one is still printed. */
+const MAX_OPEN_LOGS = 8;
 const encoder = new TextEncoder();
 
 export class LogPrinter {
@@ -67,10 +70,14 @@ export class LogPrinter {
     [this.#context, this.#options] = [context, options];
   }
 
-  /** Prints what the services have logged so far. */
+  /** Prints what the services have logged so far, one service after the other. */
   async print(services: readonly ProjectService[]): Promise<void> {
     this.#widen(services);
-    for (const one of services) await this.#printOld(one);
+    let printed = Promise.resolve();
+    await runPool(services, { limit: MAX_OPEN_LOGS }, (one) => {
+      printed = this.#printOld(one, printed);
+      return printed;
+    });
   }
 
   /** Begins to print the old and new lines of the services that it does not follow yet. */
@@ -108,15 +115,18 @@ export class LogPrinter {
     await this.#printNew(one, Math.max(firstMs, restMs));
   }
 
-  async #printOld(one: ProjectService): Promise<void> {
+  /** Requests the log at once, but prints and returns only after `earlier`. */
+  async #printOld(one: ProjectService, earlier?: Promise<void>): Promise<void> {
     const { tail, since } = this.#options;
     if (tail === undefined) {
-      return await this.#read(one, { since }, (lines) => this.#write(one, lines));
+      await this.#read(one, { since }, (lines) => this.#write(one, lines, earlier));
+      return await earlier;
     }
     // The API's limit counts for each task, and a replica has its earlier tasks too.
     const kept: Line[] = [];
     await this.#read(one, { since, tail }, async (lines) => void kept.push(...lines));
     for (const { taskId } of kept) await this.#slotOf(taskId);
+    await earlier;
     for (const lines of Map.groupBy(kept, ({ taskId }) => this.#slots.get(taskId)).values()) {
       await this.#write(one, lines.slice(-tail));
     }
@@ -213,9 +223,14 @@ export class LogPrinter {
     return this.#slots.get(taskId)!;
   }
 
-  async #write(one: ProjectService, lines: readonly Line[]): Promise<void> {
+  async #write(
+    one: ProjectService,
+    lines: readonly Line[],
+    earlier?: Promise<void>,
+  ): Promise<void> {
     const { index, keepsStreams, noLogPrefix, timestamps, untilMs } = this.#options;
     for (const taskId of new Set(lines.map(({ taskId }) => taskId))) await this.#slotOf(taskId);
+    await earlier;
     const { stdout, stderr } = this.#context.env;
     const parts: Uint8Array[] = [];
     let target = stdout;

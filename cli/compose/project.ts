@@ -11,7 +11,7 @@ import { NoProjectError } from "@/src/features/stacks/read/client/find_compose.t
 import type { ReadStack } from "@/src/features/stacks/read/client/read_compose.ts";
 import { readNames } from "@/src/features/stacks/read/client/read_names.ts";
 import { stackFilter } from "@/src/features/stacks/records/stack_filter.client.ts";
-import { unknownService } from "@/src/features/stacks/request/request.model.ts";
+import { unknownService } from "@/src/features/stacks/request/unknown_service.model.ts";
 import { stackService } from "@/src/model/stacks/compose_labels.ts";
 import { isOneOff } from "@/src/model/services/one_off.ts";
 import { oldContainers } from "../project/compose_project.ts";

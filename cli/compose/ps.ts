@@ -63,7 +63,11 @@ export const verb = defineVerb({
     const services = [...chosen, ...flags.all ? oneOffsOf(project, keys) : []];
     const asked: string[] = [...flags.status ?? [], ...flags.filter ?? []];
     const states = asked.length > 0 || flags.all ? asked : ["running", "restarting", "paused"];
-    const listed = await listContainers(client, { ...project, services });
+    const printsWords = flags.quiet || flags.services;
+    const [listed, nodeName] = await Promise.all([
+      listContainers(client, { ...project, services }),
+      printsWords ? undefined : fetchNodeNames(client),
+    ]);
     const inspected = await inspectRunning(client, listed);
     const containers = listed
       .map((one) => ({
@@ -72,11 +76,10 @@ export const verb = defineVerb({
         key: originalOf(one.service.Spec.Labels)?.slice(project.name.length + 1) ?? one.key,
       }))
       .filter(({ shown }) => states.length === 0 || states.includes(shown));
-    if (flags.quiet || flags.services) {
+    if (!nodeName) {
       const words = containers.map(({ id, key }) => flags.quiet ? id : key).filter(Boolean);
       return new Set(words).forEach((word) => print(word));
     }
-    const nodeName = await fetchNodeNames(client);
     const rows = containers.map((one) => ({
       ...rowOf(one, inspected.get(one.id), env.now(), flags.noTrunc === true),
       ...{ State: one.shown, Project: project.name, Node: nodeName(one.task?.NodeID ?? "") },

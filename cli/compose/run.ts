@@ -9,7 +9,8 @@ import {
   type StackInput,
 } from "@/src/features/stacks/read/client/stack_input.ts";
 import type { RunRequest } from "@/src/features/stacks/request/run_request.model.ts";
-import { type DeployRequest, unknownService } from "@/src/features/stacks/request/request.model.ts";
+import type { DeployRequest } from "@/src/features/stacks/request/request.model.ts";
+import { unknownService } from "@/src/features/stacks/request/unknown_service.model.ts";
 import { taggedImage } from "@/src/model/images/tagged_image.ts";
 import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
 import { composeFlags } from "../project/project_flags.ts";

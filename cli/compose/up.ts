@@ -3,14 +3,15 @@ import { builtImage, localImage } from "@/src/core/stack/naming.ts";
 import { ownBuild, storedImage } from "@/src/features/stacks/build/client/own_build.ts";
 import type { BuildFlags } from "@/src/features/stacks/build/client/build_context.ts";
 import { engineImage } from "@/src/features/stacks/build/client/existing_image.ts";
-import { unknownService } from "@/src/features/stacks/request/request.model.ts";
+import { unknownService } from "@/src/features/stacks/request/unknown_service.model.ts";
+import { hasSucceeded } from "@/src/features/stacks/deploy/deployments.client.ts";
 import { taggedImage } from "@/src/model/images/tagged_image.ts";
 import { EXIT } from "../exit_codes.ts";
 import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
 import { addUpFlags, up } from "../project/up.ts";
 import { putService } from "../service/shared.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
-import { Attachment } from "./attachment.ts";
+import { followDeployment } from "../stack/follow.ts";
 import { addTimeoutFlag, checkTimeout, startServices } from "./lifecycle.ts";
 import {
   isQuiet,
@@ -20,7 +21,7 @@ import {
   readProject,
   withDependencies,
 } from "./project.ts";
-import { untilStarted } from "./until_started.ts";
+import { isOwner, untilStarted } from "./until_started.ts";
 import { createUnused } from "./unused.ts";
 import { linesOf, verdictsOn } from "../jobs/readiness.ts";
 import { containersOf, graceMs } from "./containers.ts";
@@ -92,9 +93,11 @@ export const verb = defineVerb({
     // Standard output belongs to the containers.
     const context = dryRun ? given : { ...given, print: given.warn };
     const isDetached = flags.detach || flags.wait || flags.noStart || dryRun;
-    const attachment = isDetached
-      ? undefined
-      : new Attachment(given, { keys, wanted, findProject }, flags);
+    const attachment = isDetached ? undefined : new (await import("./attachment.ts")).Attachment(
+      given,
+      { keys, wanted, findProject },
+      flags,
+    );
     const fail = async (error: unknown): Promise<never> => {
       await attachment?.close();
       throw error;
@@ -115,6 +118,11 @@ export const verb = defineVerb({
         start: !flags.noStart,
         async follow(deployment, how) {
           await attachment?.begin(deployment.UpdatedAt);
+          const hasMembers = project.deployed.some(({ service }) => isOwner(service.Spec));
+          // The manager's answer has the whole result, so no further request is needed.
+          if (how.isUnchanged && hasSucceeded(deployment) && !hasMembers) {
+            return await followDeployment(context, deployment, { ...how, quiet: flags.quiet });
+          }
           return await untilStarted(
             context,
             deployment,

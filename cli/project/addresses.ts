@@ -45,13 +45,20 @@ export async function addressLines(
 ): Promise<string[]> {
   const { client } = context;
   const query = { filters: filtersText([], stackFilter(stack)) };
-  const [all, tasks, domains, nodes, own, floating] = await Promise.all([
+  const [all, domains] = await Promise.all([
     client.get<ApiService[]>("/services", { query }),
-    client.get<ApiTask[]>("/tasks", { query }),
     client.get<ListedDomain[]>("/fleet/domains"),
+  ]);
+  const domainsOf = (id: string) => domains.filter(({ ServiceID }) => ServiceID === id);
+  const services = all.filter((one) => servedPorts(one).length + domainsOf(one.ID).length > 0);
+  if (services.length === 0) return [];
+  const ids = services.map(({ ID }) => ID);
+  const [tasks, nodes, own, floating, seenAtOnce] = await Promise.all([
+    client.get<ApiTask[]>("/tasks", { query: { filters: filtersText([], { service: ids }) } }),
     client.get<ApiNode[]>("/nodes"),
     ownNodeId(client),
     listFloating(client),
+    waits ? undefined : Promise.all(ids.map((id) => servedNow(client, id))),
   ]);
   // With --detach, a task may still wait for its first health check.
   const runningOf = (id: string) =>
@@ -59,14 +66,13 @@ export async function addressLines(
       ServiceID === id && DesiredState === "running" &&
       ["starting", "running"].includes(Status.State)
     );
-  const domainsOf = (id: string) => domains.filter(({ ServiceID }) => ServiceID === id);
-  const services = all.filter((one) =>
-    runningOf(one.ID).length > 0 && servedPorts(one).length + domainsOf(one.ID).length > 0
-  );
-  const seen = await Promise.all(services.map(({ ID }) => look(context, ID, waits)));
+  const runs = (id: string) => runningOf(id).length > 0;
+  const seen = seenAtOnce ??
+    await Promise.all(ids.map((id) => runs(id) ? look(context, id, true) : undefined));
   const ready = nodes.filter(({ Status }) => Status.State === "ready");
   const rows = services.flatMap((service, i) => {
     const { ID, Spec } = service;
+    if (!runs(ID)) return [];
     const {
       Closed = [],
       Ports = [],

@@ -16,7 +16,8 @@ import { followWithMembers, isOwner } from "../compose/until_started.ts";
 import { addressLines, untilPortsOpen } from "./addresses.ts";
 import { addProjectFlags, composeFlags } from "./project_flags.ts";
 import { providing } from "./providers.ts";
-import { type Selection, unknownService } from "@/src/features/stacks/request/request.model.ts";
+import type { Selection } from "@/src/features/stacks/request/request.model.ts";
+import { unknownService } from "@/src/features/stacks/request/unknown_service.model.ts";
 import { SAFE } from "../stack/follow_update.ts";
 import { SHOW_VALUES } from "../stack/compose_flags.ts";
 

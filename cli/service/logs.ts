@@ -15,6 +15,7 @@ import { defineVerb, type VerbContext } from "../verb.ts";
 import { sinceText } from "../since.ts";
 import { addJsonFlag } from "../json_flag.ts";
 import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
+import { type LogSource, sourceOf } from "./log_source.ts";
 import { printJsonLog } from "./json_log.ts";
 
 /** Time for the lines that were written just before `--until` to arrive. */
@@ -23,12 +24,6 @@ const LAST_LINES_MS = 1_000;
 const MAX_SLEEP_MS = 3_600_000;
 
 export type LogFlags = FlagsOf<typeof addLogFlags>;
-
-export interface LogSource {
-  readonly path: string;
-  readonly tty: boolean;
-  readonly serviceId: string;
-}
 
 export const addLogFlags = <F>(command: FleetCommand<F>) =>
   addJsonFlag(command)
@@ -118,12 +113,6 @@ async function abortAt(env: CliEnvironment, atMs: number, controller: AbortContr
 }
 
 const NO_NAMES: Names = { service: (id) => id, node: (id) => id };
-
-export const sourceOf = ({ ID, Spec }: ApiService): LogSource => ({
-  path: `/services/${segment(ID)}`,
-  tty: Spec.TaskTemplate?.ContainerSpec?.TTY ?? false,
-  serviceId: ID,
-});
 
 export async function findSource(
   client: ApiClient,

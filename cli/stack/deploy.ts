@@ -15,7 +15,6 @@ import {
   wholeStackPruned,
 } from "@/src/features/stacks/request/request.model.ts";
 import type { ResolveImage } from "@/src/core/stack/plan/plan.ts";
-import { buildImages } from "@/src/features/stacks/build/client/build.ts";
 import type { BuildFlags } from "@/src/features/stacks/build/client/build_context.ts";
 import { recordAborted } from "@/src/features/stacks/deploy/deployments.client.ts";
 import type { ComposeFlags } from "@/src/features/stacks/read/client/find_compose.ts";
@@ -36,7 +35,6 @@ import { defineVerb, type VerbContext } from "../verb.ts";
 import { warningOnce } from "../warning_once.ts";
 import { addComposeFlags, SHOW_VALUES } from "./compose_flags.ts";
 import { type Extent, followDeployment, unchangedLine } from "./follow.ts";
-import { settleFiles } from "./left_behind.ts";
 import { thisMachine } from "./machine.ts";
 import { managersStack } from "./stack_details.ts";
 import { SAFE, showUpdate } from "./follow_update.ts";
@@ -134,9 +132,7 @@ export async function deployFiles(
   const stack = read.desired.name;
   const { input, takeover, request } = await prepare(context, read, flags, selection);
   const sender = new DeploySender(context, stack, flags, input);
-  if (!flags.dryRun && Object.values(input.file.services).some((service) => service.build)) {
-    await checkBeforeBuild(sender, request);
-  }
+  if (!flags.dryRun && hasBuilds(input)) await checkBeforeBuild(sender, request);
   const { Built, ...log } = await build(context, input, flags);
   const built = { ...request, ...log, Folder: { ...request.Folder, Built } };
   if (flags.dryRun || takeover) {
@@ -209,9 +205,10 @@ async function prepare(
   const read = details.HasEdits ? await unchecked.checked() : unchecked;
   const takeover = await findTakeover(context, read.desired, details);
   // These keep the images that run, so it does not matter if the files lack an edit.
-  const { input, consent } = takeover || selection?.NoRecreate
+  const keepsImages = takeover || selection?.NoRecreate;
+  const { input, consent } = keepsImages || !details.HasEdits
     ? { input: read, consent: {} }
-    : await settleFiles(context, read, details, flags);
+    : await (await import("./left_behind.ts")).settleFiles(context, read, details, flags);
   if (flags.prune && input.desired.services.length === 0 && details.Services.length > 0) {
     throw new FleetError("invalid", wholeStackPruned(stack));
   }
@@ -242,6 +239,9 @@ function requestOptions(flags: DeployFlags): Omit<DeployRequest, "File" | "Folde
     ...(flags.showValues && { ShowValues: true }),
   };
 }
+
+const hasBuilds = ({ file }: StackInput): boolean =>
+  Object.values(file.services).some((service) => service.build);
 
 /** A build takes minutes and stores an image, so a refusal because of data must come first. */
 async function checkBeforeBuild(
@@ -303,7 +303,9 @@ async function build(context: VerbContext, input: StackInput, flags: DeployFlags
   const builds = (key: string) =>
     input.unbuilt.includes(key) ? "never" : flags.builds?.(key) ?? "always";
   try {
-    const Built = flags.dryRun ? {} : await buildImages({ ...context, warn }, stack, file, {
+    if (flags.dryRun || !hasBuilds(input)) return { Built: {}, Warnings, Output: "" };
+    const { buildImages } = await import("@/src/features/stacks/build/client/build.ts");
+    const Built = await buildImages({ ...context, warn }, stack, file, {
       lookup,
       flags: { ...flags, builds },
       log,

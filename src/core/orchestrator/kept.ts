@@ -1,6 +1,6 @@
 /** Which task of each slot keeps its container; see `src/model/containers/kept_containers.ts`. */
+import { beginsKeeping } from "../../model/containers/begins_keeping.ts";
 import {
-  beginsKeeping,
   hasContainer,
   isOnlyCreated,
   keepsContainers,

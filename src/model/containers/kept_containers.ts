@@ -8,7 +8,6 @@ import type { ServiceSpec } from "../services/service_spec.ts";
 import { isStopped } from "../services/stopped.ts";
 import type { Task, TaskStatus } from "../tasks/task.ts";
 import { compareStates, type TaskState } from "../tasks/task_state.ts";
-import { hasOtherVersion } from "../upgrade/gate.ts";
 import type { View } from "../view.ts";
 
 export const keepsContainers = (spec: ServiceSpec): boolean =>
@@ -20,15 +19,6 @@ export const keepsContainers = (spec: ServiceSpec): boolean =>
  */
 export const restartsInPlace = (spec: ServiceSpec): boolean =>
   keepsContainers(spec) && spec.UpdateConfig?.Order !== "start-first";
-
-/**
- * Whether the node's tasks get the mark. A node of another version may be unable to start an ended
- * task, so there only the tasks that have the mark keep it.
- */
-export function beginsKeeping(view: View, nodeId = ""): boolean {
-  const node = view.get("node", nodeId);
-  return node !== undefined && !hasOtherVersion(node);
-}
 
 export const hasContainer = ({ Status }: Task): boolean => !!Status.ContainerStatus?.ContainerID;
 

@@ -1,5 +1,7 @@
 /** Counts the requests and the entries of the log that a day's commands cause. */
 import assert from "node:assert/strict";
+import { composeCluster, logAnswer } from "../../support/compose_cluster.ts";
+import type { CliCluster } from "../../support/cli_cluster.ts";
 import { LiveWorld } from "./live_world.ts";
 
 const APP = { image: "app:1", restart: "unless-stopped" };
@@ -31,4 +33,93 @@ Deno.test("the restarts of independent services share their entries", async () =
   const one = await workOf(world, "restart app0");
   const all = await workOf(world, "restart");
   assert.ok(all.entries <= 3 * one.entries, `${all.entries} entries, and ${one.entries} for one`);
+});
+
+Deno.test("restart, stop and start of one service need few entries", async () => {
+  await using world = await LiveWorld.start(apps(1));
+  for (const [line, most] of [["restart", 10], ["stop", 4], ["start", 6]] as const) {
+    const { entries } = await workOf(world, line);
+    assert.ok(entries <= most, `${line}: ${entries} entries`);
+  }
+});
+
+const project = (web = "") => ({
+  files: { "compose.yaml": `services: {db: {image: x}, web: {image: x, ${web}}}` },
+});
+
+/** The paths of a command's requests, in the order of their arrival. */
+async function requestsOf(cluster: CliCluster, line: string, web?: string): Promise<string[]> {
+  const earlier = cluster.agent.requests.length;
+  const { code, err } = await cluster.fleet(`compose ${line}`, project(web));
+  assert.equal(code, 0, err);
+  return cluster.agent.requests.slice(earlier).map(({ path }) => path);
+}
+
+async function deployed(cluster: CliCluster, web?: string): Promise<void> {
+  await requestsOf(cluster, "up -d", web);
+  cluster.finish("work", 1);
+}
+
+const UNCHANGED_UP = [
+  "/services",
+  "/fleet/stacks/work",
+  "/containers/json",
+  "/fleet/stacks/work/deploy",
+  "/services",
+  "/fleet/domains",
+  "/fleet/readiness",
+];
+
+Deno.test("an unchanged up takes its result from the manager's answer", async () => {
+  await using cluster = composeCluster();
+  await deployed(cluster);
+  assert.deepEqual((await requestsOf(cluster, "up -d")).sort(), UNCHANGED_UP.toSorted());
+});
+
+Deno.test("an unchanged up reads only the tasks of services with an address", async () => {
+  await using cluster = composeCluster();
+  const web = "ports: ['8080:80']";
+  await deployed(cluster, web);
+  const requests = await requestsOf(cluster, "up -d", web);
+  // One of the six is `/info`, which only this cluster needs to name its node.
+  assert.equal(requests.length, UNCHANGED_UP.length + 6, requests.join());
+  const { query } = cluster.agent.requests.findLast(({ path }) => path === "/tasks")!;
+  const service = { [cluster.service("work_web")!.ID]: true };
+  assert.deepEqual(JSON.parse(query["filters"]!), { service });
+});
+
+Deno.test("an unchanged up does not store the version again", async () => {
+  await using cluster = composeCluster();
+  await deployed(cluster);
+  const storedAt = () => cluster.api.store.get("version", "work.1")!.Version.Index;
+  const first = storedAt();
+  await requestsOf(cluster, "up -d");
+  assert.equal(storedAt(), first);
+});
+
+Deno.test("ps asks for the nodes beside the tasks", async () => {
+  await using cluster = composeCluster();
+  await deployed(cluster);
+  const requests = await requestsOf(cluster, "ps");
+  assert.deepEqual(requests.slice(0, 3).sort(), ["/nodes", "/services", "/tasks"]);
+  assert.equal(requests.length, 5, "and one request for each container");
+});
+
+Deno.test("logs requests the next log early, and prints the logs in order", async () => {
+  for (const line of ["compose logs", "compose logs --tail 5"]) {
+    const webIsRead = Promise.withResolvers<void>();
+    await using cluster: CliCluster = composeCluster({
+      answer({ path }) {
+        if (path === "/tasks/of-web") webIsRead.resolve();
+        if (!path.endsWith("/logs")) return undefined;
+        if (path.includes(cluster.service("work_web")!.ID)) {
+          return logAnswer([["of-web", 1, "b\n"]]);
+        }
+        return webIsRead.promise.then(() => logAnswer([["of-db", 2, "a\n"]]));
+      },
+    });
+    await deployed(cluster);
+    const { out } = await cluster.fleet(line, project());
+    assert.equal(out, "db-1   | a\nweb-1  | b\n", line);
+  }
 });

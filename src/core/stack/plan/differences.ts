@@ -2,6 +2,7 @@
  * Compares two specs of a service field by field, and describes each difference in a short text for
  * the plan of a deployment. The texts have values only in `withValues`, and never secret ones.
  */
+import { isSameJson } from "../../../base/same_json.ts";
 import { shownSpec } from "../../../model/services/defaults.ts";
 import { modeOf, replicasOf } from "../../../model/services/service.ts";
 import type { ServiceSpec } from "../../../model/services/service_spec.ts";
@@ -47,7 +48,11 @@ const MAX_NAMES = 50;
  * Equivalent ways to write a value are treated as equal. Both specs must refer to networks in the
  * same way, by name or by id.
  */
-export function specDifferences(before: ServiceSpec, after: ServiceSpec): FieldChange[] {
+export function specDifferences(running: ServiceSpec, wanted: ServiceSpec): FieldChange[] {
+  // Masking and comparing hundreds of unchanged variables would take most of a plan's time.
+  const hasSameVariables = isSameJson(variablesOf(running), variablesOf(wanted));
+  const before = hasSameVariables ? withoutVariables(running) : running;
+  const after = hasSameVariables ? withoutVariables(wanted) : wanted;
   const changes = changedFields(...maskedSpecs(before, after, OUTPUT_LIMITS.plan));
   if (changes.length === 0) return [];
   const onRequest = changedFields(...maskedSpecs(before, after, OUTPUT_LIMITS.planOnRequest));
@@ -58,6 +63,15 @@ export function specDifferences(before: ServiceSpec, after: ServiceSpec): FieldC
       ? change
       : { ...change, withValues };
   });
+}
+
+const variablesOf = ({ TaskTemplate }: ServiceSpec) => TaskTemplate?.ContainerSpec?.Env;
+
+function withoutVariables(spec: ServiceSpec): ServiceSpec {
+  const container = spec.TaskTemplate?.ContainerSpec;
+  if (!container?.Env) return spec;
+  const ContainerSpec = { ...container, Env: [] };
+  return { ...spec, TaskTemplate: { ...spec.TaskTemplate, ContainerSpec } };
 }
 
 function changedFields(before: ServiceSpec, after: ServiceSpec): FieldChange[] {

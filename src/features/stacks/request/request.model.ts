@@ -1,5 +1,4 @@
 /** The request with which clients deploy a stack, and the answer that they get. */
-import { FleetError } from "@/src/base/errors.ts";
 import { bool, type Infer, int, list, map, obj, oneOf, opt, str, uint } from "@/src/model/json.ts";
 import { StackProject } from "@/src/model/stacks/stack_project.ts";
 import { type Deployment, Goal, OnDisk, PathState } from "../records/model/stack.ts";
@@ -254,6 +253,3 @@ export interface DeployAnswer {
  */
 export const wholeStackPruned = (stack: string): string =>
   `no service of the file runs, so --prune would remove the whole stack: for that, use fleet stack rm ${stack}`;
-
-export const unknownService = (key: string, keys: readonly string[]): FleetError =>
-  new FleetError("invalid", `the project has no service ${key}: choose from ${keys.join(", ")}`);

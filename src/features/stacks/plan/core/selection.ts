@@ -19,7 +19,8 @@ import { hasSchedule } from "@/src/model/services/schedule_labels.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { stackService } from "@/src/model/stacks/compose_labels.ts";
 import { isStopped, resumedSpec, withStop } from "@/src/model/services/stopped.ts";
-import { type Selection, unknownService } from "../../request/request.model.ts";
+import type { Selection } from "../../request/request.model.ts";
+import { unknownService } from "../../request/unknown_service.model.ts";
 import { forced } from "@/src/model/services/service.ts";
 
 /**

@@ -14,7 +14,7 @@ import {
 } from "../../records/model/stack.ts";
 import { hasRun, historyOf, type StackHistoryEntry } from "./history.ts";
 import { runsTheSame } from "./same_versions.ts";
-import { sameValue } from "@/src/core/dispatcher/assignments.ts";
+import { isSameJson } from "@/src/base/same_json.ts";
 import { removeOldPacked } from "./packed_secrets.ts";
 import { removeDeployment } from "../../records/core/deployment_job.ts";
 import { withoutMiddle } from "@/src/base/without_middle.ts";
@@ -96,7 +96,7 @@ export function keepVersion(
 function addsNothing(newest: Version, next: NewVersion): boolean {
   if (!newest.Parts || !runsTheSame(newest, next)) return false;
   if (newest.Folder?.Path !== next.Folder?.Path || newest.Base !== next.Base) return false;
-  if (!sameValue(newest.Standby, next.Standby)) return false;
+  if (!isSameJson(newest.Standby, next.Standby)) return false;
   return next.Warnings.every((warning) => newest.Warnings.includes(warning));
 }
 
@@ -112,7 +112,7 @@ function hasNewOrigin(newest: Version, next: NewVersion): boolean {
   if (!origin?.IsTrusted || origin.Node === "") return false;
   // An origin that names no node never replaces a known origin.
   if (origin.Node === undefined && known) return false;
-  return !sameValue(origin, known);
+  return !isSameJson(origin, known);
 }
 
 function forget(tx: Transaction, { version, deployment }: StackHistoryEntry): void {
