@@ -118,7 +118,7 @@ Deno.test("a worker gets the new image of its service while a safe update prepar
     ...{ name: "shop", author: "", services: [], version: { File: "", Warnings: [], Output: "" } },
     writes: [{ method: "service.update", args: { id: ServiceID, version: 0, spec } }],
   });
-  tx.create("update", { ID: "shop", Job: { Step: "prepare", Wish } } as never);
+  tx.create("job", { ID: "j", Kind: "update", Stack: "shop", Step: "prepare", Wish } as never);
   deepStrictEqual([mayHave(tx, "w1", layer), mayHave(tx, "w2", layer)], [true, false]);
 });
 
