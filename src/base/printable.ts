@@ -18,6 +18,10 @@ export function printableSentence(text: string): string {
   return printableLine(plain.replace(/\s+/g, (gap) => /[\r\n\t]/.test(gap) ? " " : gap));
 }
 
+/** A text of at most `most` characters, which shows it if its end is missing. */
+export const shortened = (text: string, most: number): string =>
+  text.length > most ? `${text.slice(0, most - 1).toWellFormed()}…` : text;
+
 /**
  * Keeps line feeds and tabs, removes colours, and turns CRLF into LF. Each other control character
  * becomes `?`.

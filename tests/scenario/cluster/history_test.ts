@@ -165,6 +165,14 @@ Deno.test("the history is bounded, and an app's crashes displace none of its oth
   assert.deepEqual([kinds().length, new Set(kinds()).size], [MAX_HAPPENINGS, 1]);
 });
 
+Deno.test("a reason that is too long shows that its end is missing", () => {
+  const cluster = new TestCluster();
+  const Reason = `set aside in ${"/folder".repeat(100)}`;
+  const fresh: News[] = [{ At: timeText(cluster.nowMs), Kind: "update", Apps: ["shop"], Reason }];
+  cluster.commit(record(cluster.store, { fresh, doubtful: [] }));
+  assert.match([...cluster.store.all("happening")][0]!.Reason!, /^set aside in .{486}…$/);
+});
+
 Deno.test("fleet history tells of deployments and changes, also after fleet down", async () => {
   await using world = new World();
   const leader = lead(

@@ -1,5 +1,6 @@
 /** Adds news to the stored history, and keeps it within its limits. */
 import { compareText } from "@/src/base/compare_text.ts";
+import { shortened } from "@/src/base/printable.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import type { Change, View } from "@/src/model/view.ts";
 import { type Happening, type News, TASK_KINDS } from "../model/happening.ts";
@@ -70,7 +71,7 @@ function bounded({ Reason, Services, ...news }: News): News {
   return {
     ...news,
     Apps: news.Apps.slice(0, MAX_NAMES),
-    ...(Reason && { Reason: Reason.slice(0, MAX_TEXT_CHARS) }),
+    ...(Reason && { Reason: shortened(Reason, MAX_TEXT_CHARS) }),
     ...(Services && { Services: Services.slice(0, MAX_NAMES) }),
   };
 }

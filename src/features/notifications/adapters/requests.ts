@@ -1,7 +1,8 @@
 /** The HTTP request of each service. Text is never markup, and mentions nobody. */
 import { Buffer } from "node:buffer";
 import { createHmac } from "node:crypto";
-import { type Message, shortened } from "../core/message.ts";
+import { shortened } from "@/src/base/printable.ts";
+import type { Message } from "../core/message.ts";
 import type { ChannelSpec } from "../channel.model.ts";
 import type { ChannelKind } from "../kinds.model.ts";
 

@@ -1,5 +1,5 @@
 /** Reduces the list of problems to their causes, and tells which of them last. */
-import { printableSentence } from "@/src/base/printable.ts";
+import { printableSentence, shortened } from "@/src/base/printable.ts";
 import { isNodeLoss, NODE_LOSSES as LOST } from "@/src/core/problems/absent_nodes.ts";
 import { causeText, eventOf, hasOutage, namesText, plainCause } from "@/src/model/app_words.ts";
 import { STACK_LABEL } from "@/src/core/stack/naming.ts";
@@ -8,7 +8,6 @@ import type { Problem } from "@/src/model/problem.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Cause, News } from "../channel.model.ts";
 import { alertOf } from "./alert.ts";
-import { shortened } from "./message.ts";
 import { cloneOf, folderOfClone, hostOfClone, isOfClone } from "@/src/model/stacks/clone.ts";
 
 const MAX_NAME_CHARS = 150;

@@ -1,3 +1,4 @@
+import { shortened } from "@/src/base/printable.ts";
 import { DOCTOR, stepText } from "@/src/model/app_words.ts";
 import { minuteText } from "@/src/model/meta.ts";
 import { nodeName } from "@/src/model/nodes/node.ts";
@@ -26,9 +27,6 @@ export interface Refusal {
   /** Some recipients have the message, so it is not sent again. */
   readonly isPartial?: true;
 }
-
-export const shortened = (text: string, most: number): string =>
-  text.length > most ? `${text.slice(0, most - 1).toWellFormed()}…` : text;
 
 export function senderName(view: View, nodeId: string): string {
   const node = view.get("node", nodeId);

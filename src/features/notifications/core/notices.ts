@@ -1,10 +1,9 @@
 /** Puts the features' notices into a channel's outbox, at most once a day. */
-import { printableSentence } from "@/src/base/printable.ts";
+import { printableSentence, shortened } from "@/src/base/printable.ts";
 import type { WatchedFeature } from "@/src/core/problems/list.ts";
 import { timeMs, timeText } from "@/src/model/meta.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Channel, News } from "../channel.model.ts";
-import { shortened } from "./message.ts";
 
 const EVERY_MS = 86_400_000;
 /** With these, a notice fits the shortest message of all channels. */
