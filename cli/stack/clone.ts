@@ -12,7 +12,7 @@ import type { Deployment } from "@/src/features/stacks/records/model/stack.ts";
 import { findingIn } from "@/src/features/stacks/verdict/deployment_findings.model.ts";
 import { ignoreMissing } from "@/src/client/client.ts";
 import { cleanPath } from "@/src/model/data/task_data.ts";
-import { EXIT } from "../exit_codes.ts";
+import { EXIT, InterruptedError } from "../exit_codes.ts";
 import { followJob, onChange } from "../jobs/follow.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { checkoutEntries, joined } from "./checkout_entries.ts";
@@ -57,7 +57,12 @@ export const verb = defineVerb({
     for (const warning of plan.Warnings) warn(printableLine(`warning: ${warning}`));
     if (flags.dryRun) return EXIT.ok;
 
-    await untilMade(context, name);
+    await untilMade(context, name).catch((error: unknown) => {
+      if (error instanceof InterruptedError) {
+        warn(`To get its project once it is made: fleet stack checkout ${name}`);
+      }
+      throw error;
+    });
     // The folder comes before the verdict, because a clone that fails is mended there.
     const project = await writeProject(context, name, placeOutside(plan.Folders, env.cwd()));
     const code = await reportStart(context, name);
@@ -73,7 +78,7 @@ const statusOf = ({ client }: VerbContext, name: string, signal?: AbortSignal) =
 async function untilMade(context: VerbContext, name: string): Promise<void> {
   const show = onChange(context.warn);
   await followJob(context, {
-    title: `clone of ${name}`,
+    title: `clone ${name}`,
     jobs: () => [{ Kind: "clone", Stack: name }],
     async poll(signal) {
       const status = await statusOf(context, name, signal).catch(ignoreMissing);

@@ -84,7 +84,8 @@ export interface JobByName {
 
 /** `backup of shop`. */
 export const jobTitle = ({ Kind, Stack, Names = [] }: JobName): string =>
-  `${Kind} of ${Stack ?? Names.join(", ")}`;
+  // The stack of a clone's job is the clone itself, and not its original.
+  Kind === "clone" ? `clone ${Stack}` : `${Kind} of ${Stack ?? Names.join(", ")}`;
 
 /** The command with which a person cancels the job. */
 export function cancelCommand(job: JobName): string {

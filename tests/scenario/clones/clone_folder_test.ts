@@ -58,6 +58,7 @@ async function shopWorld(files: Files = SHOP) {
   return {
     world,
     specsOf,
+    stopLeading: () => leading.abort(),
     async [Symbol.asyncDispose]() {
       leading.abort();
       await world[Symbol.asyncDispose]();
@@ -160,6 +161,15 @@ secrets: {key: {file: ./key}, word: {environment: WORD}}`,
   for (const n of [1, 3, 4]) assert.match(textOf("whole"), new RegExp(`hush${n}`));
 });
 
+Deno.test("Ctrl-C during the copy says how to get the folder that is not written", async () => {
+  await using shop = await shopWorld();
+  shop.stopLeading();
+  const { code, text } = await shop.world.run("stack clone shop trial", { leavesAt: /trial: / });
+  assert.equal(code, 130);
+  assert.match(text, /The clone trial continues in the background/);
+  assert.match(text, /To get its project once it is made: fleet stack checkout trial/);
+});
+
 Deno.test("a sealed clone is opened later, and keeps its own data", async () => {
   await using shop = await shopWorld();
   const { world, specsOf } = shop;
@@ -177,6 +187,7 @@ Deno.test("a sealed clone is opened later, and keeps its own data", async () => 
   assert.deepEqual(mounts(), before);
   assert.deepEqual(specsOf("shop"), original);
   assert.match(await world.fleet("status"), /open clone of shop/);
+  assert.doesNotMatch(await world.fleet("stack history trial"), /rollback/);
   assert.doesNotMatch(await world.fleet("up -d", TRIAL), /undoes that/);
   assert.match(await world.fleet("stack open trial"), /has a way out already/);
 });

@@ -1,5 +1,6 @@
 /** A cluster of one node in memory, with the command line, the dashboard's requests and Git. */
 import assert from "node:assert/strict";
+import { until } from "../../support/until.ts";
 import { dirname } from "node:path";
 import { runCli } from "@/cli/main.ts";
 import { FakeEnvironment } from "@/cli/testing/fake_environment.ts";
@@ -66,6 +67,8 @@ interface Place {
   readonly edit?: (text: string) => string;
   /** Gets the arguments of each program that the command runs, and returns its output. */
   readonly program?: (args: readonly string[]) => string;
+  /** The person types Ctrl-C once the command has printed this. */
+  readonly leavesAt?: RegExp;
 }
 
 /** The command line's environment with real files. */
@@ -238,7 +241,13 @@ export class World implements AsyncDisposable {
     const variables = { FLEET_HOST: remote ? "ssh://h1" : TUNNEL, TUNNEL, ...more.variables };
     const env = new InFolder({ ...more, variables, ...(types && { stdin: types, isTTY: true }) });
     env.folder = `${this.root}/${at}`;
-    const code = await runCli(line.split(" "), env);
+    const running = runCli(line.split(" "), env);
+    const { leavesAt } = more;
+    if (leavesAt) {
+      await until(`${leavesAt} is printed`, () => leavesAt.test(env.out.text + env.err.text));
+      env.interrupt();
+    }
+    const code = await running;
     return { code, text: env.out.text + env.err.text };
   }
 

@@ -122,10 +122,12 @@ export function deployArguments(
 ): DeployCall {
   const { stack, request } = input;
   const { plan, home, originals } = checked;
+  // The newest version starts again without going back, as after `fleet stack open`.
+  const goesBack = input.rollbackTo !== undefined && request.From !== request.After;
   const args: DeployCall = {
     name: stack,
     author,
-    ...(input.rollbackTo && { cause: "rollback" }),
+    ...(goesBack && { cause: "rollback" }),
     version,
     writes: checked.writes,
     freed,
