@@ -61,13 +61,22 @@ export function stateOfApp(view: View, app: App, circumstances: Circumstances): 
   const isSilent = app.tasks.length > 0 && app.tasks.every(({ NodeID }) => silentIds.has(NodeID!));
   if (isSilent) return { State: "unknown" };
   const members = app.services.map((service) => memberOf(view, app, service, circumstances));
-  const summary = summaryOf(view, members);
+  const summary = whileClosed(app, summaryOf(view, members));
   // A person may stop a worker, and the app is still meant to serve.
   const isMeantToServe = summary.State === "running" || summary.State === "partly-stopped" &&
       members.some(({ service, state }) => hasDomain(service) && state === "running");
   if (!isMeantToServe) return summary;
   if (problems.some(({ LacksData }) => LacksData)) return { State: "data-missing" };
   return isCutOff ? { State: "unreachable" } : summary;
+}
+
+/** Services that run behind closed doors serve nobody yet. */
+function whileClosed({ services }: App, summary: Summary): Summary {
+  const closed = services.filter(({ Hold }) => Hold === "closed");
+  const service = closed.find(isEntrance) ?? closed[0];
+  if (!service || !["running", "partly-stopped"].includes(summary.State)) return summary;
+  const Reason = "it is closed to visitors until the safe update ends";
+  return { State: "starting", Trouble: { Service: serviceName(service), Reason } };
 }
 
 function memberOf(view: View, app: App, service: Service, circumstances: Circumstances): Member {

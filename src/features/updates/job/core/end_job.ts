@@ -73,6 +73,7 @@ function resultOf(
     ...(Failure && { Failure: { ...Failure, Reason: shortSentence(Failure.Reason) } }),
     ...(job.Before.Uncovered && { Uncovered: job.Before.Uncovered }),
     ...(Cancelled && { Cancelled }),
+    ...(job.Kind === "update" && !job.OnlyImages && { FromFile: true }),
     ...(Note && { Note: shortSentence(Note) }),
     ...(NewFiles && { NewFiles }),
     ...(ending.IsPartial && { IsPartial: true }),

@@ -174,6 +174,8 @@ const UpdateResult = obj({
   Failure: opt(Failure),
   /** Set if a person has ended it. */
   Cancelled: opt(bool),
+  /** Set if the update has deployed a file, which `fleet stack update` does not try again. */
+  FromFile: opt(bool),
   /** Whether the checkpoint had any volume or folder. */
   HadData: bool,
   /** The data that the checkpoint lacks. */

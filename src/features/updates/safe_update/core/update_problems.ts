@@ -3,7 +3,7 @@
  * that is stuck, an update that has failed, and an update whose checkpoint lacked some data.
  */
 import { withCause } from "@/src/base/errors.ts";
-import type { Action } from "@/src/model/app_verdict.ts";
+import type { Action, NextStep } from "@/src/model/app_verdict.ts";
 import type { Problem } from "@/src/model/problem.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import type { View } from "@/src/model/view.ts";
@@ -88,23 +88,28 @@ function resultProblem(record: StackUpdates, result: UpdateResult): Problem | un
     return uncoveredProblem(record, result);
   }
   const { Title, wayOut } = FAILURES[Outcome];
+  const needsFile = result.FromFile === true && Outcome !== "failed";
   return {
     ...aboutStack(record.ID),
     Kind: "update-failed",
     Title,
-    WayOut: `${wayOut} ${record.ID}`,
-    ...(Outcome !== "failed" && !result.NotBack && {
-      Next: {
-        Aim: "To try again, deploy a mended file, or type",
-        Command: `fleet stack update ${record.ID}`,
-      },
-    }),
+    WayOut: needsFile ? "to try again, deploy a mended file" : `${wayOut} ${record.ID}`,
+    ...(Outcome !== "failed" && !result.NotBack && { Next: retryStep(record.ID, needsFile) }),
     Severity: Outcome === "failed" || result.NotBack ? "error" : "warning",
     Sentence: resultText(result),
     ...(Failure && { Cause: Failure.Reason }),
     Log: logLines(result),
     Actions: [actionOn(record.ID, "Edit…", "edit")],
   };
+}
+
+function retryStep(stack: string, needsFile: boolean): NextStep {
+  if (!needsFile) {
+    const Aim = "To try again, deploy a mended file, or type";
+    return { Aim, Command: `fleet stack update ${stack}` };
+  }
+  const Aim = "To try again, deploy a mended file. To see what has failed";
+  return { Aim, Command: `fleet stack update --status ${stack}` };
 }
 
 /** Data that the checkpoint lacked, unless the person has excluded it since. */

@@ -56,7 +56,7 @@ export function tryStackMove(
   const request: StackMove = { stack, to, target, data, running, leaderMove };
 
   const obstacles = obstaclesOfStack(tx, request);
-  const started = startVolumeMoves(context, request);
+  const started = startVolumeMoves(context, request, obstacles);
   const nodeMoves = movesOfStack(tx, stack).flatMap(({ Sources }) => Sources);
   const Moves = nodeMoves.map(({ ID, Names }) => ({ ID, Names }));
 

@@ -39,16 +39,20 @@ export interface StackMove {
   readonly leaderMove: OwnMove | undefined;
 }
 
-/** Starts a move for all data that is not on the target yet. Data that must stay gets a warning. */
+/**
+ * Starts a move for all data that is not on the target yet. Data that must stay gets a warning.
+ * @param obstacles the reasons against the whole move, which no part repeats
+ */
 export function startVolumeMoves(
   context: MoveContext,
   request: StackMove,
+  obstacles: readonly string[],
 ): { warnings: Set<string>; problems: string[] } {
   const { tx } = context;
   const { to, leaderMove } = request;
   const warnings = new Set<string>();
   const problems: string[] = [];
-  const refusals = new Set<string>();
+  const refusals = new Set(obstacles);
   for (const { name, host, place } of request.data) {
     if (leaderMove && place.NodeID !== leaderMove.from) continue;
     const move = reservedMove(tx.get("volume", name));
