@@ -68,7 +68,11 @@ export async function followDeployment(
   const record = signal ? await awaitJob(context, job, signal) : await followJob(context, job);
   if (hasSucceeded(record, first.Goal)) {
     for (const warning of record.Warnings ?? []) warn(warning);
-    for (const line of successLines(record, extent)) print(line);
+    const unsteady = unsteadyServices(record, said);
+    for (const name of unsteady) {
+      warn(`${name} has crashed during its start, and may crash again: see fleet status ${stack}`);
+    }
+    for (const line of successLines(record, extent, unsteady)) print(line);
     return EXIT.ok;
   }
   if (record.Result !== "failed") {
@@ -88,13 +92,29 @@ export async function followDeployment(
   return EXIT.notConverged;
 }
 
+/**
+ * The services that have crashed, and have since only been seen running, as a crash loop is too.
+ * @param errors the last error of each service during the wait
+ */
+function unsteadyServices(record: Deployment, errors: ReadonlyMap<string, string>): string[] {
+  if (record.Result === "converged" || record.Goal !== "started") return [];
+  return findingsOf(record).filter(({ Result }) => Result === "not-checked")
+    .map(({ Service }) => Service)
+    .filter((name) => errors.get(name)?.includes("non-zero exit"));
+}
+
 /** `fleet doctor` names the services that were not checked. */
-function successLines(record: Deployment, { isPartial, isUnchanged }: Extent): string[] {
+function successLines(
+  record: Deployment,
+  { isPartial, isUnchanged }: Extent,
+  unsteady: readonly string[],
+): string[] {
   if (isUnchanged) return isPartial ? [] : [unchangedLine(record.Stack)];
   const checked = findingsOf(record).filter(({ Result }) => Result !== "not-checked");
   const lines = findingLines(checked).map((line) => printableLine(line));
   // With `--detach`, a start is enough.
-  const outcome = checked.some(({ Result }) => Result === "failed") ? "started" : "converged";
+  const isInDoubt = unsteady.length > 0 || checked.some(({ Result }) => Result === "failed");
+  const outcome = isInDoubt ? "started" : "converged";
   return isPartial ? lines : [...lines, `Stack ${record.Stack} ${outcome}`];
 }
 
