@@ -28,3 +28,27 @@ export async function pullDisk(folder: string): Promise<void> {
   await until("the disk is free", () => must(["umount", folder]).then(() => true, () => false));
   await must(["sh", "-ec", MOUNT, folder]);
 }
+
+export interface ThinDisk extends AsyncDisposable {
+  /** New data is still accepted, but is lost on its way to the disk. */
+  exhaust(): Promise<unknown>;
+  enlarge(): Promise<unknown>;
+  /** Drops what only the cache has. */
+  mountAgain(): Promise<unknown>;
+}
+
+/** Mounts a disk that is larger than the pool below it, as with thin provisioning. */
+export async function addThinDisk(folder: string): Promise<ThinDisk> {
+  const sh = (script: string) => must(["sh", "-ec", script, folder]);
+  const mount = 'mount -o loop,errors=continue "$0.pool/image" "$0"';
+  // The file system's own tables lie in the first megabytes, which always have their room.
+  await sh(`mkdir -p "$0" "$0.pool"; mount -t tmpfs -o size=100m none "$0.pool"
+    mkfs.ext4 -q -b 4096 -N 256 -O ^has_journal "$0.pool/image" 120M
+    fallocate -l 2M "$0.pool/image"; ${mount}`);
+  return {
+    exhaust: () => sh('! cat /dev/zero >"$0.pool/other"'),
+    enlarge: () => sh('rm "$0.pool/other"'),
+    mountAgain: () => sh(`umount "$0"; ${mount}`),
+    [Symbol.asyncDispose]: async () => void await sh('umount --lazy "$0" "$0.pool"'),
+  };
+}

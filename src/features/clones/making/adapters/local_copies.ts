@@ -8,6 +8,7 @@ import { canClone } from "@/src/features/volumes/checkpoints/adapters/checkpoint
 import { diskUsage, flush } from "@/src/features/volumes/disks/adapters/folders.ts";
 import { SINGLE_FILE } from "@/src/features/volumes/disks/adapters/own_folder.ts";
 import { diskOf, isDirectory, realPath } from "@/src/features/volumes/disks/adapters/path_facts.ts";
+import { WrittenDisks } from "@/src/features/volumes/disks/adapters/written_disks.ts";
 import type { NodeVolumes } from "@/src/features/volumes/node_volumes/node_volumes.adapters.ts";
 import { LocalCopy } from "@/src/features/volumes/patch/adapters/agent/local_copy.ts";
 import type { LocalPart } from "@/src/features/volumes/patch/adapters/jobs.ts";
@@ -60,6 +61,7 @@ export async function copyAtOneMoment(
     const parts: LocalPart[] = [];
     for (const pair of pairs) parts.push(await prepareCopy(volumes, pair, signal));
     const own = await volumes.engine.ownFolder(signal);
+    using disks = new WrittenDisks(parts.map(({ to }) => dirname(to)));
     await using copy = new LocalCopy(volumes.startHelper, own, parts);
     for (let pass = 0; pass < LIVE_PASSES; pass++) await copy.pass({ isLive: true, signal });
     await meet?.("ready", signal);
@@ -71,6 +73,7 @@ export async function copyAtOneMoment(
       signal,
     );
     for (const { to } of parts) await flush(to);
+    await disks.flush();
   });
 }
 

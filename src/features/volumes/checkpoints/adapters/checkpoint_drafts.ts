@@ -12,6 +12,7 @@ import { LocalCopy } from "../../patch/adapters/agent/local_copy.ts";
 import { stampsOf } from "../../replace/adapters/compare_with_tree.ts";
 import { diskOf, roomAt } from "../../disks/adapters/path_facts.ts";
 import { makeWorkFolder } from "../../disks/adapters/work_folders.ts";
+import { WrittenDisks } from "../../disks/adapters/written_disks.ts";
 import { ballastsOf, draftOf, type Entry, markWhole, stampsFileOf } from "./checkpoint_entries.ts";
 
 /** The second pass catches up with the changes during the first, which can take hours. */
@@ -91,6 +92,7 @@ export class CheckpointDrafts {
     options: { readonly isLive: boolean; readonly signal: AbortSignal },
   ): Promise<void> {
     const copy = await this.#copyOf(own, drafts);
+    using disks = new WrittenDisks(copy.parts.map(({ to }) => dirname(to)));
     try {
       await copy.pass(options);
     } catch (error) {
@@ -99,7 +101,15 @@ export class CheckpointDrafts {
       for (const { to } of copy.parts) await discardTree(to);
       throw diskTooFull(drafts);
     }
-    for (const { to } of copy.parts) await flush(to);
+    try {
+      for (const { to } of copy.parts) await flush(to);
+      await disks.flush();
+    } catch (error) {
+      // The cache still shows what the disk has lost, so no later pass could find it.
+      await copy[Symbol.asyncDispose]();
+      for (const { to } of copy.parts) await discardTree(to);
+      throw error;
+    }
   }
 
   /** The copy that has made the earlier passes over the same data, or else a new one. */

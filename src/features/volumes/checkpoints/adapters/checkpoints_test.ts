@@ -8,8 +8,10 @@ import { type Aside, listAside } from "../../set_aside/adapters/entries.ts";
 import { Checkpoints } from "./checkpoints.ts";
 import { namesIn } from "../../disks/adapters/folders.ts";
 import { NodeVolumes } from "../../node_volumes/node_volumes.adapters.ts";
+import type { StartHelper } from "../../patch/adapters/agent/helper_process.ts";
 import { undoneNote } from "../../replace/model/old_data_words.ts";
 import { startInnerHelper } from "@/tests/support/inner_helper.ts";
+import { addThinDisk } from "@/tests/support/loop_disks.ts";
 
 const { test } = needing("mount rights", "mkfs.ext4", "mkfs.xfs", "python3");
 const { signal } = new AbortController();
@@ -30,13 +32,13 @@ async function node(fs?: "ext4" | "xfs") {
     Promise.resolve(
       Response.json(path.startsWith("/info") ? { DockerRootDir: `${root}/engine` } : []),
     );
-  const boot = () =>
+  const boot = (startHelper: StartHelper = startInnerHelper) =>
     new Checkpoints(
       new NodeVolumes(
         { request } as unknown as EngineApi,
         `${root}/engine`,
         silentLogger,
-        startInnerHelper,
+        startHelper,
       ),
     );
   const { now } = Date;
@@ -117,6 +119,29 @@ test("a copy that fails keeps the last checkpoint", async () => {
   await sh(`mkdir '${next}'; ln -s /nowhere/draft '${next}/data.part'`);
   await assert.rejects(checkpoints.copy(wish(2), signal));
   await checkpoints.check(wish(1), signal);
+});
+
+test("a write that the disk has lost fails the last pass, and its repetition copies the file again", async () => {
+  await using world = await node();
+  const { sh, wish, root } = world;
+  await using thin = await addThinDisk(`${root}/disk`);
+  await sh("mkdir disk/data");
+  // Another program's flush is the first to hear of the error.
+  const checkpoints = world.boot(() =>
+    startInnerHelper(async (frame) => {
+      if (new TextDecoder().decode(frame).includes("result")) await sh("sync -f disk || true");
+    })
+  );
+  await checkpoints.copy(wish(), signal);
+  await sh("head -c 8M /dev/urandom >table; cp table disk/data; sync -f disk");
+  await thin.exhaust();
+  await assert.rejects(checkpoints.finish(wish(), signal), /is not on the disk/);
+  await thin.enlarge();
+  await checkpoints.finish(wish(), signal);
+  await sh("echo migrated >disk/data/table");
+  await thin.mountAgain();
+  await rollBack(checkpoints, wish());
+  await sh("cmp table disk/data/table");
 });
 
 test("a checkpoint comes back after the new version has filled the engine's disk", async () => {

@@ -200,6 +200,40 @@ test("a live pass finds a write through a new hard link, which no watch reports"
     await assertExact(root);
   }));
 
+test("the last pass has no folder watched that the live passes have seen", () =>
+  withFolder(async (root, sh) => {
+    await sh(`mkdir data; mount -t tmpfs none data; ${LINKED}`);
+    let said = "";
+    const start = () =>
+      startInnerHelper((frame) => Promise.resolve(void (said += new TextDecoder().decode(frame))));
+    await using copy = copyIn(root, { start });
+    for (const pass of [LIVE, LIVE]) await copy.pass(pass);
+    assert.match(said, /"want":"watch"/);
+    said = "";
+    await copy.pass(LAST);
+    assert.doesNotMatch(said, /"want":"watch"/);
+  }));
+
+test("a file that the disk refuses to clone is copied", () =>
+  withFolder(async (root, sh) => {
+    await sh(`${LINKED}; mount -t tmpfs none copy; truncate -s 9M data/a/note`);
+    await using copy = copyIn(root, { clones: true });
+    await copy.pass(LIVE);
+    await sh("echo more >>data/a/film");
+    await copy.pass(LAST);
+    await assertExact(root);
+  }));
+
+test("on FUSE, a file that has grown under another name is copied whole", () =>
+  withFolder(async (root, sh) => {
+    await sh(`mkdir real data; bindfs -o attr_timeout=600,entry_timeout=600 real data; ${LINKED}`);
+    await using copy = copyIn(root);
+    await copy.pass(LIVE);
+    await sh("stat data/a/note; echo 2 >>data/b/note");
+    await copy.pass(LAST);
+    assert.equal(await sh("cat copy/a/note copy/b/note"), "1\n2\n1\n2\n");
+  }));
+
 test("a mount that appears in many files is copied, although no watch reports it", () =>
   withFolder(async (root, sh) => {
     await sh(`mkdir data copy; mount -t tmpfs none copy; cd data; ${FILL_LIBRARY}`);

@@ -11,6 +11,7 @@ import {
   mapLibrary,
   withFolder,
 } from "@/tests/support/changing_trees.ts";
+import { addThinDisk } from "@/tests/support/loop_disks.ts";
 import { needing } from "@/tests/support/needs.ts";
 import { type PairOptions, PatchPair, withoutMargin } from "@/tests/support/patch_pair.ts";
 import { randomChanger } from "@/tests/support/random_changes.ts";
@@ -201,6 +202,23 @@ withMounts.test("an attribute that the target cannot store is not called a full 
       python3 -c 'import os; os.setxattr("file", "trusted.stream", bytes(20000))'`);
     await assert.rejects(pair.copy(names), /does not take its attribute trusted.stream/);
   }, { prepare: `mount -t tmpfs none data; ${disk("target", "mkfs.ext4", "40M")}` }));
+
+for (const which of ["first", "later"]) {
+  withMounts.test(`a write that the disk has lost fails a ${which} copy, and is sent again`, () =>
+    withPair(async ({ root, sh, pair, names, checkCopy }) => {
+      await using thin = await addThinDisk(`${root}/target`);
+      if (which === "later") await pair.copy(names);
+      await sh(fill("data/a/table", 8));
+      await thin.exhaust();
+      // Another program's flush is the first to hear of the error.
+      const beforeFreeze = () => sh("sync -f target || true");
+      await assert.rejects(pair.copy(names, { beforeFreeze }), /is not on the disk/);
+      await thin.enlarge();
+      await pair.copy(names);
+      await thin.mountAgain();
+      await checkCopy();
+    }));
+}
 
 withMounts.test("a copy that rsync has made goes on without being sent again", () =>
   withPair(async ({ sh, pair, names, checkCopy }) => {

@@ -10,7 +10,6 @@ import {
   briefText,
   ERRNO,
   libc,
-  libcInThread,
   namesAt,
   OPEN,
   scratch,
@@ -158,11 +157,6 @@ export class Folder {
       libc.unlinkat(this.#fd, briefText(name), type === "folder" ? AT.REMOVE_FOLDER : 0),
       name,
     );
-  }
-
-  /** Writes everything on the folder's file system to the disk. Returns false after an error. */
-  async flushDisk(): Promise<boolean> {
-    return await libcInThread.syncfs(this.#fd) === 0;
   }
 
   #asFile(fd: number, name: BytePath): OpenFile {

@@ -102,7 +102,11 @@ class Passes {
     const wasWatched = this.#finder.wantsWatch;
     await this.#finder.findWhileLive();
     // The watch misses a write through a hard link that is new, and lies outside of the data.
-    if (wasWatched && !isFirst) await this.#finder.walk(ALL_PATHS, { takesAnyStamp: true });
+    if (wasWatched && !isFirst) {
+      await this.#finder.walk(ALL_PATHS, { takesAnyStamp: true });
+      // Otherwise the pause would have to name all folders of that walk to the agent.
+      await this.#finder.extendWatch();
+    }
     await this.#copyDue({ isPaused: false });
     // A new watch begins with a walk over everything, which must not fall into the pause.
     if (wasWatched || !this.#finder.wantsWatch) return;

@@ -1,6 +1,8 @@
 /** The job of a target's helper: one patch of the trees `next`, until they are on the disk. */
 import { currentCopy } from "../../../copies/adapters/kept_copies.ts";
 import { flushBelowFuse } from "../../../disks/adapters/flushes.ts";
+import { discardTree } from "../../../disks/adapters/folders.ts";
+import { WrittenDisks } from "../../../disks/adapters/written_disks.ts";
 import { Trees } from "../files/trees.ts";
 import type { Received, ReceiveJob } from "../jobs.ts";
 import type { Line } from "../line.ts";
@@ -11,12 +13,13 @@ import { Lag, writeLag } from "./lag.ts";
 import { type NextTree, prepareNext, shapeForFile } from "./next_tree.ts";
 import { Room } from "./room.ts";
 import { makeSpareTrees } from "./spare_trees.ts";
-import { DamagedTree, flushDisk, lockDirectory, TreeEdits } from "./tree_edits.ts";
+import { DamagedTree, lockDirectory, TreeEdits } from "./tree_edits.ts";
 
 export async function receivePatch(job: ReceiveJob, line: Line): Promise<Received> {
   const { parts, isMove } = job;
   using stack = new DisposableStack();
   for (const { directory } of parts) stack.use(lockDirectory(directory));
+  const disks = stack.use(new WrittenDisks(parts.map(({ directory }) => directory)));
   const trees = stack.use(
     new Trees(parts.map(({ directory }, i) => ({ path: `${i}`, local: `${directory}/next` }))),
   );
@@ -45,7 +48,7 @@ export async function receivePatch(job: ReceiveJob, line: Line): Promise<Receive
   const { token, summary, busy } = await applying.catch(async (error) => {
     const isDamaged = error instanceof DamagedTree;
     const failed = nexts.map((next) => isDamaged ? { ...next, token: "" } : next);
-    await saveLags(job, trees, failed, false).catch(() => {});
+    await saveLags(job, { trees, disks }, failed, false).catch(() => {});
     throw error;
   });
   if (isFirst) await makeSpareTrees(edits, parts, new Set(busy));
@@ -53,7 +56,7 @@ export async function receivePatch(job: ReceiveJob, line: Line): Promise<Receive
     token,
     lag: isFirst ? Lag.ofEqualTrees(part, busy) : lag,
   }));
-  await saveLags(job, trees, finished, true);
+  await saveLags(job, { trees, disks }, finished, true);
   line.send({});
   await line.flush();
   return { ...summary, token, workMs: Math.max(summary.workMs, line.workMs) };
@@ -84,16 +87,22 @@ async function applyOrders(
 /** Flushes the trees, and only then writes what they hold. */
 async function saveLags(
   { parts }: ReceiveJob,
-  trees: Trees,
+  { trees, disks }: { readonly trees: Trees; readonly disks: WrittenDisks },
   states: readonly Pick<NextTree, "token" | "lag">[],
   isFinished: boolean,
 ): Promise<void> {
   trees.forget();
-  const directories = parts.map(({ directory }) => directory);
-  const disks = new Map(directories.map((directory) => [Deno.statSync(directory).dev, directory]));
-  for (const directory of disks.values()) await flushDisk(directory);
-  // On FUSE, a flush can be limited to one folder.
-  for (const directory of directories) await flushBelowFuse(directory);
+  try {
+    await disks.flush();
+    // On FUSE, a flush can be limited to one folder.
+    for (const { directory } of parts) await flushBelowFuse(directory);
+  } catch (error) {
+    // The cache still shows what the disk has lost, so no later patch could find it.
+    for (const { directory } of parts) {
+      for (const tree of ["next", "spare"]) await discardTree(`${directory}/${tree}`);
+    }
+    throw error;
+  }
   for (const [part, { token, lag }] of states.entries()) {
     const { isOpenEnded, differences } = lag;
     writeLag(parts[part]!.directory, { token, isFinished, isOpenEnded, differences });

@@ -4,8 +4,7 @@
  */
 import { FleetError } from "@/src/base/errors.ts";
 import { type BytePath, textPath } from "../../../disks/adapters/byte_paths.ts";
-import { notOnDisk } from "../../../disks/adapters/flushes.ts";
-import { Folder } from "../files/folder.ts";
+import type { Folder } from "../files/folder.ts";
 import { type OpenFile, piecesOf, type Range } from "../files/open_file.ts";
 import type { Facts } from "../files/status.ts";
 import { partOf, type Spot, type Trees } from "../files/trees.ts";
@@ -131,11 +130,6 @@ export class TreeEdits {
       }
     }
   }
-}
-
-export async function flushDisk(directory: string): Promise<void> {
-  using folder = Folder.at(directory);
-  if (!await folder.flushDisk()) throw notOnDisk(directory);
 }
 
 /** The helper of an agent that has died can still be at work for a moment. */
