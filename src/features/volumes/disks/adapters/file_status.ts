@@ -58,7 +58,8 @@ export interface Status {
  * followed. Returns a negative error number after a failure.
  */
 export function statusIn(fd: number, name: BytePath): Status | number {
-  const flags = AT.NO_FOLLOW | AT.EMPTY_PATH;
+  // The cache of FUSE keeps an old size after a write through another name of the file.
+  const flags = AT.NO_FOLLOW | AT.EMPTY_PATH | AT.FORCE_SYNC;
   const result = libc.statx(SYS_STATX, fd, briefText(name), flags, BASIC_FIELDS, scratch);
   return result < 0 ? result : decodeStatus(scratchView);
 }

@@ -47,6 +47,8 @@ export const AT = {
   REMOVE_FOLDER: 0x200,
   FOLLOW: 0x400,
   EMPTY_PATH: 0x1000,
+  /** `statx` asks the file system, and not its cache. */
+  FORCE_SYNC: 0x2000,
   /** `statx` answers from the cache, and asks no server. */
   DONT_SYNC: 0x4000,
 } as const;
