@@ -203,6 +203,7 @@ test("a live pass finds a write through a new hard link, which no watch reports"
 test("the last pass has no folder watched that the live passes have seen", () =>
   withFolder(async (root, sh) => {
     await sh(`mkdir data; mount -t tmpfs none data; ${LINKED}`);
+    using _ = withoutMargin(5_000);
     let said = "";
     const start = () =>
       startInnerHelper((frame) => Promise.resolve(void (said += new TextDecoder().decode(frame))));
