@@ -235,6 +235,17 @@ test("on FUSE, a file that has grown under another name is copied whole", () =>
     assert.equal(await sh("cat copy/a/note copy/b/note"), "1\n2\n1\n2\n");
   }));
 
+test("on FUSE, a write to a mapping of another name is copied", () =>
+  withFolder(async (root, sh) => {
+    await sh(`mkdir real data; bindfs real data; ${EMPTY} data/b/db; cd data
+      for f in mapped unmapped idle; do printf old >b/db/$f; done; ln b/db/mapped a`);
+    await using mapper = mapLibrary(`${root}/data`);
+    await using copy = copyIn(root);
+    await mapper.write("new");
+    await copy.pass(LAST);
+    assert.equal(await sh("cat copy/b/db/mapped"), "new");
+  }));
+
 test("a mount that appears in many files is copied, although no watch reports it", () =>
   withFolder(async (root, sh) => {
     await sh(`mkdir data copy; mount -t tmpfs none copy; cd data; ${FILL_LIBRARY}`);

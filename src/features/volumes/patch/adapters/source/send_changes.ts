@@ -55,6 +55,7 @@ async function sendDue(source: Source, due: DuePath, sending: Sending): Promise<
   if (!file) return;
   const facts = file.facts(status);
   markOthersSent(source, names);
+  if (!source.provesByTime[partOf(path)]) writeBackOthers(source, names);
   // To prove a file takes a wait for its writes and a flush of its pages, which no pause affords.
   const mayProve = !sending.isPaused && found.isProven && source.provesByTime[partOf(path)]!;
   const isProven = mayProve && await source.proofs.awaitWrites(status);
@@ -78,6 +79,14 @@ function namesOf(source: Source, path: BytePath, { links, inode, id }: Status): 
 /** Must wait until the entry is sure to be sent. Otherwise each other name gets its own turn. */
 function markOthersSent({ index }: Source, names: readonly BytePath[]): void {
   for (const name of names.slice(1)) index.markSent(name);
+}
+
+/** On FUSE, each name has its own cache, whose mapped writes reach the file when it is opened. */
+function writeBackOthers({ trees }: Source, names: readonly BytePath[]): void {
+  for (const name of names.slice(1)) {
+    const spot = trees.spotOf(name);
+    spot?.folder.readFile(spot.name)?.[Symbol.dispose]();
+  }
 }
 
 function sendRemoval({ index, send }: Source, due: DuePath): void {
