@@ -21,6 +21,10 @@ export interface PendingOptions {
   readonly path: string;
   readonly clock: Clock;
   readonly logger: Logger;
+  /** Gives the image a name of its own. containerd's store deletes an image whose tag a build takes. */
+  hold(id: string, target: Target): Promise<void>;
+  /** Removes that name. */
+  release(target: Target): Promise<void>;
   /** Stores the engine's image `id`. Resolves to false if the engine no longer has it. */
   store(id: string, target: Target, signal: AbortSignal): Promise<boolean>;
 }
@@ -44,6 +48,7 @@ export class PendingImages {
   /** Resolves once the file has the image. */
   async add(id: string, target: Target): Promise<void> {
     if (this.#pending.all.has(keyOf(target))) return;
+    await this.#options.hold(id, target);
     await this.#pending.save(keyOf(target), { id, ...target });
     this.#startLoop(id, target);
   }
@@ -67,6 +72,7 @@ export class PendingImages {
   async #attempt(id: string, target: Target): Promise<boolean> {
     try {
       const isStored = await this.#options.store(id, target, this.#closed.signal);
+      await this.#options.release(target);
       await this.#pending.delete(keyOf(target));
       if (this.#pending.all.size === 0) this.#options.logger.faults?.end("image-unstored");
       return isStored;

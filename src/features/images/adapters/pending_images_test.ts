@@ -12,11 +12,15 @@ function node() {
   const clock = new ManualClock();
   const logger = faultLogger(clock);
   const disk = { isFull: false, stored: [] as string[] };
+  /** The engine's images, by the names that the agent has given them. */
+  const named = new Map<string, string>();
   const startAgent = (): PendingImages => {
     const pending = new PendingImages({
       path: `${folder}/pending.json`,
       clock,
       logger,
+      hold: async (id, { tag }) => void named.set(tag, id),
+      release: async ({ tag }) => void named.delete(tag),
       async store(id) {
         if (disk.isFull) throw new Error("no room");
         disk.stored.push(id);
@@ -27,7 +31,7 @@ function node() {
     return pending;
   };
   const remove = () => Deno.removeSync(folder, { recursive: true });
-  return { clock, faults: logger.faults, disk, startAgent, [Symbol.dispose]: remove };
+  return { clock, faults: logger.faults, disk, named, startAgent, [Symbol.dispose]: remove };
 }
 
 Deno.test("a pending image is stored once, also if the agent restarts before", async () => {
@@ -42,6 +46,20 @@ Deno.test("a pending image is stored once, also if the agent restarts before", a
     await next.close();
     assert.deepEqual(world.disk.stored, ["a"]);
   }
+});
+
+Deno.test("a pending image has a name until it is stored, so that a rebuild cannot delete it", async () => {
+  using world = node();
+  const pending = world.startAgent();
+  await pending.add("a", TARGET);
+  assert.deepEqual([...world.named.values()], ["a"]);
+  world.disk.isFull = true;
+  await assert.rejects(pending.storeNow(TARGET), /no room/);
+  assert.deepEqual([...world.named.values()], ["a"]);
+  world.disk.isFull = false;
+  await pending.storeNow(TARGET);
+  assert.equal(world.named.size, 0);
+  await pending.close();
 });
 
 Deno.test("those who need a pending image at once share one copy", async () => {

@@ -9,7 +9,7 @@ import { type LoopbackRegistry, serveLoopback } from "../adapters/loopback.ts";
 import { disk } from "@/src/adapters/health/machine.ts";
 import { rescueName, rescueTag } from "../model/rescued_image.ts";
 import { IMAGE_CALLS, type ImageOrigin } from "../model/image_calls.ts";
-import { pushByEngine } from "../adapters/engine_push.ts";
+import { nameInEngine, pushByEngine, unnameInEngine } from "../adapters/engine_push.ts";
 import { importFromEngine } from "../handlers/import.ts";
 import type { ImportTarget, LocalImages } from "../handlers/ports.ts";
 import { registryApp } from "../routes/registry_protocol.ts";
@@ -81,6 +81,8 @@ export class OwnImages {
       path: `${dataDir}/images/pending.json`,
       clock: realClock,
       logger,
+      hold: (id, target) => nameInEngine(engine, id, target, this.#closed.signal),
+      release: (target) => unnameInEngine(engine, target),
       store: async (id, target, signal) => {
         if (!await engineFind(engine, `/images/${id}/json`, signal)) return false;
         await this.keep(id, target, signal);
