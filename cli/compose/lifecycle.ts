@@ -86,6 +86,9 @@ export async function startServices(
     ...filesOf?.(service),
   }));
   const done = saying(context, containers, "Started");
-  await operate(context, { Kind: "start", Services, ...asCompose() }, { done });
+  await operate(context, { Kind: "start", Services, ...asCompose() }, {
+    done,
+    waits: context.warn,
+  });
   await untilServed(context, resting);
 }

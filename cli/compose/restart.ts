@@ -35,6 +35,7 @@ export const verb = defineVerb({
     }));
     await operate(context, { Kind: "restart", Services, ...asCompose(timeout) }, {
       begun: saying(context, containers, "Restarting"),
+      waits: context.warn,
       done: saying(context, containers, "Started"),
     });
     await untilServed(context, chosen);

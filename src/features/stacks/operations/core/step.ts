@@ -3,6 +3,8 @@
  * ones their turn. It writes nothing.
  */
 import { replicaReadiness } from "@/src/core/orchestrator/readiness.ts";
+import { isLive } from "@/src/core/orchestrator/slots.ts";
+import { isUp } from "@/src/model/tasks/task_restarts.ts";
 import { settingsOf } from "@/src/model/containers/container_settings.ts";
 import { timeMs, timeText } from "@/src/model/meta.ts";
 import { isJobMode, modeOf, type Service } from "@/src/model/services/service.ts";
@@ -15,7 +17,7 @@ import type { Write } from "../../writes/write.model.ts";
 import { lostNodes, stopProgress } from "./stop_progress.ts";
 import { startProgress } from "./start_progress.ts";
 import { needsOf } from "./verdict.ts";
-import type { Task } from "@/src/model/tasks/task.ts";
+import type { Join, Task } from "@/src/model/tasks/task.ts";
 import { runsAtMostOnce } from "@/src/model/tasks/task_endings.ts";
 
 /** The changes of one step must fit in one entry of the Raft log. */
@@ -114,7 +116,8 @@ function beginTurns(view: View, operation: NewOperation, draft: Draft, nowMs: nu
     const isStart = operation.Kind === "start";
     const resting = service && isStart ? restingReplicas(view, target, service) : [];
     draft.renewed.push(...resting);
-    const write = service && resting.length === 0
+    const isRestarted = hasRestartedWithOwner(view, operation, target);
+    const write = service && resting.length === 0 && !isRestarted
       ? writeFor(view, operation, target, service)
       : undefined;
     if (write) draft.writes.push(write);
@@ -122,9 +125,26 @@ function beginTurns(view: View, operation: NewOperation, draft: Draft, nowMs: nu
     if (isStop(operation)) draft.warnings.push(...lostNodes(view, target.ID));
 
     const working: Target = { ...target, State: "working", Since: timeText(nowMs) };
-    const isChanged = write !== undefined || resting.length > 0;
+    const isChanged = write !== undefined || resting.length > 0 || isRestarted;
     draft.targets[index] = isChanged ? { ...working, Changed: true } : working;
   }
+}
+
+/**
+ * Whether the service shares the namespaces of one that this operation has restarted, and has
+ * followed it. A second restart would stop a program that has only just begun.
+ */
+function hasRestartedWithOwner(view: View, operation: NewOperation, target: Target): boolean {
+  if (operation.Kind !== "restart" || !operation.AsCompose) return false;
+  if (target.Files || target.NodeID) return false;
+  const restarted = operation.Services.filter(({ Changed }) => Changed);
+  const isOfRestart = (join: Join): boolean =>
+    restarted.some(({ ID, Name }) =>
+      Name === join.Service && view.get("service", ID)?.SpecVersion?.Index === join.SpecVersion
+    );
+  const tasks = [...view.tasksOfService(target.ID)].filter(isLive);
+  return tasks.length > 0 &&
+    tasks.every(({ Status, Joins }) => isUp(Status) && Joins?.some(isOfRestart));
 }
 
 /** Whether the person's rights were checked for another spec than the service has now. */
