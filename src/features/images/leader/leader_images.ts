@@ -21,6 +21,7 @@ import {
 import type { RpcContext, RpcStream } from "@/src/model/calls/rpc.ts";
 import { ImageCall, type LookedUp, type StoredFiles } from "../model/calls.ts";
 import { MissingImages } from "./missing_images.ts";
+import { missingImages } from "../core/missing.ts";
 import { neededImages } from "../core/needed_images.ts";
 import { OldImages } from "./old_images.ts";
 import { PublicImages } from "./public_images.ts";
@@ -89,11 +90,7 @@ export class LeaderImages {
     const missing = new MissingImages({
       ...options,
       fetch: (image, auth) => this.#public.fetchWhole(image, auth),
-      async storeFromEngine(image, signal) {
-        await maybeStoreFromEngine(options, { image, onlyHeld: true }, signal).catch((error) =>
-          options.logger.log("warn", "an image was not stored", { image, error: messageOf(error) })
-        );
-      },
+      storeFromEngine: async (image, signal) => void await this.#storeFromEngine(image, signal),
     });
     this.#copies = new ImageCopies({
       ...options,
@@ -160,7 +157,7 @@ export class LeaderImages {
       case "share":
         if (!call.name?.includes("@")) return offersPushed(store, nodeId, call.name ?? "");
         return this.#uses(nodeId, (image) => image === call.name) &&
-          await this.#public.ensure(call.name ?? "", call.auth);
+          await this.#share(call.name, call.auth, signal);
       case "rescued":
         return this.#rescued(nodeId, call.name ?? "");
       case "fetched":
@@ -305,6 +302,21 @@ export class LeaderImages {
     const copy = rescuedImage(this.#options.store, image);
     if (!copy || !this.#uses(nodeId, (own) => own === image)) return undefined;
     return `${IMAGE_REGISTRY}/${copy.Name}@${copy.Digest}`;
+  }
+
+  /** Just after a second node has joined, an image can still be only in the first one's engine. */
+  async #share(image: string, auth: string | undefined, signal: AbortSignal): Promise<boolean> {
+    if (await this.#public.ensure(image, auth)) return true;
+    if (!missingImages(this.#options.store).has(image)) return false;
+    return await this.#storeFromEngine(image, signal) && await this.#public.ensure(image, auth);
+  }
+
+  #storeFromEngine(image: string, signal: AbortSignal): Promise<boolean> {
+    return maybeStoreFromEngine(this.#options, { image, onlyHeld: true }, signal).catch((cause) => {
+      const error = messageOf(cause);
+      this.#options.logger.log("warn", "an image was not stored", { image, error });
+      return false;
+    });
   }
 
   #find(nodeId: string, name: string, reference: string): FoundImage | undefined {

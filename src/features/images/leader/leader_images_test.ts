@@ -2,6 +2,8 @@ import assert from "node:assert/strict";
 import { ManualClock } from "@/tests/support/manual_clock.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { Group } from "@/src/base/group.ts";
+import { inOnePiece } from "@/src/base/one_piece.ts";
+import { makeTask } from "@/tests/support/make_task.ts";
 import { silentLogger } from "@/src/base/log.ts";
 import { MemoryStore } from "@/src/core/store/memory_store.ts";
 import { Transaction } from "@/src/core/store/transaction.ts";
@@ -40,6 +42,8 @@ function world(Nodes: string[], refusal?: FleetError) {
   const clock = new ManualClock();
   const faults = new Faults(clock);
   const opened: string[] = [];
+  /** What the engine of m1 does when it is asked to store an image. */
+  const engine: { store?: () => void } = {};
   const images = new LeaderImages({
     ...{ nodeId: "m1", store, clock, logger: { ...silentLogger, faults } },
     // A fake registry that serves a manifest listing layer b, but never delivers any layer.
@@ -70,6 +74,11 @@ function world(Nodes: string[], refusal?: FleetError) {
     },
     credentialsOf: () => Promise.resolve(undefined),
     ask: (nodeId) => {
+      if (nodeId === "m1" && engine.store) {
+        engine.store();
+        const body = inOnePiece(new TextEncoder().encode('{"Result":true}\n'));
+        return Promise.resolve({ status: 200, contentType: "application/json", body });
+      }
       if (nodeId !== "m2") return Promise.reject(new FleetError("unavailable", "no node"));
       const body = (async function* () {
         yield await Promise.resolve(new TextEncoder().encode("layer"));
@@ -80,7 +89,7 @@ function world(Nodes: string[], refusal?: FleetError) {
   });
   const { signal } = new AbortController();
   return {
-    ...{ images, clock, opened, change, faults },
+    ...{ images, clock, opened, change, faults, engine },
     ask: (nodeId: string, call: ImageCall) => images.answer(nodeId, call, signal),
     goesDown: (id: string) =>
       change((tx) => tx.update("node", { ...tx.get("node", id)!, Status: { State: "down" } })),
@@ -212,4 +221,18 @@ Deno.test("a spare copy that fails is a fault, unless its node is down", async (
   await clock.advance(300_000);
   assert.deepEqual(faults.listed(), {});
   await group.stop();
+});
+
+Deno.test("a node that asks for an image which only an engine has gets it at once", async () => {
+  const { ask, change, engine } = world(["m1"]);
+  const name = `gone:1@${digest("f")}`;
+  const TaskTemplate = { ContainerSpec: { Image: name } };
+  change((tx) => {
+    tx.create("service", { ID: "web", Spec: { Name: "web", TaskTemplate } } as Service);
+    tx.create("task", makeTask("task", { NodeID: "m1", Spec: TaskTemplate, RunningAt: "then" }));
+  });
+  assert.equal(await ask("m2", { ask: "share", name }), false, "no engine answers");
+  const copy = { ID: "copy", Name: "docker.io/library/gone", Digest: digest("f"), Nodes: ["m1"] };
+  engine.store = () => change((tx) => tx.create("image", { ...tx.get("image", "web")!, ...copy }));
+  assert.equal(await ask("m2", { ask: "share", name }), true);
 });
