@@ -17,7 +17,7 @@ export type AppState =
   | "partly-stopped"
   | "stopped"
   | "idle" // Its work is done, or it rests between scheduled runs.
-  | "unknown"; // Its machine does not answer, and is not known to be down.
+  | "unknown"; // Its machine or that machine's agent does not answer, and it may still run.
 
 /** Names the problems of one kind and subject in the same list. */
 export interface ProblemName {

@@ -37,11 +37,16 @@ export interface WatchedFeature extends WaysBack {
   readonly figures?: readonly Figure[];
 }
 
+/** Why a node is down, if a feature has found that out. */
+export function knownAbsence(view: View, node: Node): Absence | undefined {
+  const features: readonly WatchedFeature[] = view.features;
+  return features.map((one) => one.absenceOf?.(view, node)).find(Boolean);
+}
+
 /** What is wrong now: first with managers and nodes, then with features, then with services. */
 export function listProblems(view: View, nowMs: number, managers: Managers): ProblemList {
   const features: readonly WatchedFeature[] = view.features;
-  const absenceOf = (node: Node) =>
-    features.map((one) => one.absenceOf?.(view, node)).find(Boolean);
+  const absenceOf = (node: Node) => knownAbsence(view, node);
   const silent = features.flatMap((one) => one.silentStacks?.(view) ?? []);
   const isTold = ({ Subject }: Check) => !silent.some((stack) => Subject.includes(stack));
   const checks = [

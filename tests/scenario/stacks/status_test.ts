@@ -14,6 +14,8 @@ import { problems } from "@/src/features/volumes/core/problems.ts";
 import type { CopyCost, Volume, VolumePolicy } from "@/src/model/data/volume.ts";
 import { IMAGE_REGISTRY } from "@/src/model/images/cluster_image.ts";
 import { timeText } from "@/src/model/meta.ts";
+import type { Absence } from "@/src/model/nodes/absence.ts";
+import type { Node } from "@/src/model/nodes/node.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { DataCluster } from "../../support/data_cluster.ts";
 
@@ -222,6 +224,23 @@ Deno.test("right after an election, the managers that hold it are not taken for 
   const status = clusterStatus(shop.store, shop.nowMs, { managers, silentNodes });
   assert.deepEqual(status.Machines.map(({ State }) => State), ["silent", "ready", "ready"]);
   assert.deepEqual([status.IsSettling, status.Apps[0]!.IfMachineDies], [true, []]);
+});
+
+Deno.test("an app is not called down while its containers may run without their agent", async () => {
+  const stateWith = async (Cause: Absence, more: Partial<Node> = {}) => {
+    const shop = await Shop.start(["data"]);
+    shop.lose("n1");
+    shop.updateNode("n1", (node) => ({ ...node, ...more }));
+    await shop.run();
+    const DownSince = shop.store.get("node", "n1")!.DownSince!;
+    shop.perform("checkup.store", { Absent: [{ NodeID: "n1", DownSince, Cause }] });
+    assert.equal(shop.app.Problems[0]?.Kind, "node-down");
+    return shop.app.State;
+  };
+  assert.equal(await stateWith("agent-silent"), "unknown");
+  assert.equal(await stateWith("agent-refused"), "unknown");
+  assert.equal(await stateWith("agent-silent", { Away: true }), "down");
+  assert.equal(await stateWith("machine-silent"), "down");
 });
 
 Deno.test("nothing moves without the only manager, or without a majority", async () => {

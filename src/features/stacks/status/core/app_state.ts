@@ -1,5 +1,6 @@
 /** Sums up the judge's answers on an app's services in one word, and names the one in trouble. */
 import { failures } from "@/src/core/problems/failures.ts";
+import { knownAbsence } from "@/src/core/problems/list.ts";
 import { type Judgement, judgeService } from "@/src/core/serving/judge.ts";
 import type { ServingState } from "@/src/core/serving/ruling.ts";
 import type { AppState, AppVerdict } from "@/src/model/app_verdict.ts";
@@ -61,6 +62,10 @@ export function stateOfApp(view: View, app: App, circumstances: Circumstances): 
   const isSilent = app.tasks.length > 0 && app.tasks.every(({ NodeID }) => silentIds.has(NodeID!));
   if (isSilent) return { State: "unknown" };
   const members = app.services.map((service) => memberOf(view, app, service, circumstances));
+  const down = members.filter(({ isDown }) => isDown);
+  if (down.length > 0 && down.every(({ service }) => mayRunUnseen(view, service))) {
+    return { State: "unknown" };
+  }
   const summary = whileClosed(app, summaryOf(view, members));
   // A person may stop a worker, and the app is still meant to serve.
   const isMeantToServe = summary.State === "running" || summary.State === "partly-stopped" &&
@@ -68,6 +73,16 @@ export function stateOfApp(view: View, app: App, circumstances: Circumstances): 
   if (!isMeantToServe) return summary;
   if (problems.some(({ LacksData }) => LacksData)) return { State: "data-missing" };
   return isCutOff ? { State: "unreachable" } : summary;
+}
+
+/** Containers outlive their agent, so one may still serve on a machine that lacks only that. */
+function mayRunUnseen(view: View, service: Service): boolean {
+  return [...view.tasksOfService(service.ID)].some(({ NodeID = "", Status }) => {
+    const node = view.get("node", NodeID);
+    if (!node || node.Away || Status.State !== "running") return false;
+    const absence = knownAbsence(view, node);
+    return absence === "agent-silent" || absence === "agent-refused";
+  });
 }
 
 /** Services that run behind closed doors serve nobody yet. */

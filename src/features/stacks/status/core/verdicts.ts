@@ -108,8 +108,12 @@ function outerCauses(
   // Without a leader, no task is replaced and no command can mend the app.
   const quorum = about("cluster").filter(({ Kind }) => Kind === "quorum-lost");
   if (quorum.length > 0) return quorum;
-  if (state === "unknown") return nodesOf(view, app.tasks).flatMap(about).filter(isNodeLoss);
   const awaited = own.flatMap(({ Tasks, Nodes = [] }) => Tasks ? Nodes : []);
+  if (state === "unknown") {
+    return [...new Set([...nodesOf(view, app.tasks), ...awaited])].flatMap(about).filter(
+      isNodeLoss,
+    );
+  }
   return [...new Set(awaited)].flatMap(about)
     .filter((problem) => isNodeLoss(problem) || problem.Kind === "node-inactive");
 }
