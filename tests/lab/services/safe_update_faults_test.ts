@@ -26,7 +26,7 @@ Deno.test("no fault during an update loses an acknowledged row", async (t) => {
       const { stdout, stderr } = await shop.fleet("stack update shop");
       assert.match(
         stdout + stderr,
-        /are back: shop_app answers with status 500 at port 8000[^]*no table notes/,
+        /are back[:;] shop_app answers with status 500 at port 8000[^]*no table notes/,
       );
       await isWhole();
     });

@@ -103,7 +103,7 @@ Deno.test("an undone update is one problem with the log, until the next version"
   await world.pass(8);
   assert.deepEqual(world.problems().map(({ Kind }) => Kind), ["update-failed"]);
   const { Sentence, Cause = "", Log, Actions } = world.problems()[0]!;
-  assert.match(Sentence, /its data are back: shop_app/);
+  assert.match(Sentence, /its data are back; shop_app: [^:]* with the error "non-zero exit \(1\)"/);
   assert.match(Cause, /^shop_app/);
   assert.deepEqual([Log, Actions?.[0]?.Page], [["cannot start"], "#/stack/shop/edit"]);
   assert.match(lastUndoneImages(world.store, "shop").get("shop_app") ?? "", /9/);

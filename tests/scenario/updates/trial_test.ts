@@ -318,7 +318,7 @@ Deno.test("a crash after the health check undoes a new variable, and keeps every
   world.crashes = ({ Spec }) => Spec.ContainerSpec!.Env?.includes("MODE=b") ?? false;
   assert.deepEqual([await world.ended(), world.runs()], ["undone", 1]);
   assert.equal(world.data.rows, world.acknowledged);
-  assert.match(said(world), /the old version is back: .* its data stays as it is/);
+  assert.match(said(world), /the old version is back; .* its data stays as it is/);
   assert.equal(world.checkpoints.size, 1);
 });
 

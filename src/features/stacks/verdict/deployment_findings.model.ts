@@ -7,10 +7,13 @@ import type { Finding } from "../records/model/finding.ts";
 import { currentDeployment } from "../versions/model/stack_lookups.ts";
 import type { Deployment, Progress } from "../records/model/stack.ts";
 
+/** Docker's errors begin with `task:`, which tells a person nothing. */
+const withoutTaskWord = (error: string): string => error.replace(/^task: /, "");
+
 /** A failed service's reason, with the error of its task. */
 export function causeOf({ Reason = "", Trouble }: Progress): string {
-  if (!Trouble || Reason.includes(Trouble.Err)) return Reason;
-  return `${Reason}: ${Trouble.Err}`;
+  if (!Trouble || Reason.includes(Trouble.Err)) return withoutTaskWord(Reason);
+  return `${withoutTaskWord(Reason)}, with the error "${withoutTaskWord(Trouble.Err)}"`;
 }
 
 /**

@@ -8,13 +8,13 @@ import { LabRegistry } from "../registry.ts";
 
 /** What a safe update says about each app's good releases, and about its broken one. */
 const EXPECTED: Readonly<Record<AppName, readonly [good: RegExp, broken: RegExp]>> = {
-  "Plex": [/works[^]*answers at port 32400/, /are back: .* no longer listens on port 32400/],
-  "Nextcloud": [/works[^]*answers at port 443/, /are back: .* status 500 at port 443/],
-  "dump sidecar": [/not checked: notes_dump [^]*notes_web answers/, /are back: notes_web/],
-  "Paperless": [/works[^]*is healthy/, /are back: .*unhealthy/],
-  "Pi-hole": [/works[^]*listens on ports 53/, /are back: pihole_dns/],
-  "Gitea": [/works[^]*gitea_migrate has completed/, /are back: gitea_migrate/],
-  "own app": [/works[^]*answers at port 80/, /is back: own_web/],
+  "Plex": [/works[^]*answers at port 32400/, /are back[:;] .* no longer listens on port 32400/],
+  "Nextcloud": [/works[^]*answers at port 443/, /are back[:;] .* status 500 at port 443/],
+  "dump sidecar": [/not checked: notes_dump [^]*notes_web answers/, /are back[:;] notes_web/],
+  "Paperless": [/works[^]*is healthy/, /are back[:;] .*unhealthy/],
+  "Pi-hole": [/works[^]*listens on ports 53/, /are back[:;] pihole_dns/],
+  "Gitea": [/works[^]*gitea_migrate has completed/, /are back[:;] gitea_migrate/],
+  "own app": [/works[^]*answers at port 80/, /is back[:;] own_web/],
   // Only a health check could tell that the tunnel's key is wrong.
   "gluetun": [/not checked: gluetun_vpn/, /not checked: gluetun_vpn/],
 };

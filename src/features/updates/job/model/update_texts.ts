@@ -36,10 +36,10 @@ export function resultText(result: UpdateResult): string {
       return updatedText(result);
     case "unchanged":
       return withCause("nothing was changed", reason);
-    case "undone":
-      return `the update was undone, and ${wayBackText(result)}: ${reason}${
-        Note ? `; ${Note}` : ""
-      }`;
+    case "undone": {
+      const undone = withCause(`the update was undone, and ${wayBackText(result)}`, reason);
+      return Note ? `${undone}; ${Note}` : undone;
+    }
     case "failed":
       return withCause("the update has failed, and was not undone", reason);
     case "rolled-back":
