@@ -18,6 +18,7 @@ const LARGE_FOLDERS = [
   "src/roles",
   "tests/scenario/access",
   "tests/scenario/backups",
+  "tests/scenario/releases",
   "tests/scenario/stacks",
   "tests/scenario/volumes",
   "tests/scenario",
