@@ -234,7 +234,7 @@ Deno.test("an app is not called down while its containers may run without their 
     await shop.run();
     const DownSince = shop.store.get("node", "n1")!.DownSince!;
     shop.perform("checkup.store", { Absent: [{ NodeID: "n1", DownSince, Cause }] });
-    assert.equal(shop.app.Problems[0]?.Kind, "node-down");
+    assert.equal(shop.app.Problems?.[0]?.Kind, "node-down");
     return shop.app.State;
   };
   assert.equal(await stateWith("agent-silent"), "unknown");
