@@ -6,7 +6,7 @@ export interface Job {
   /** Test files. They run as one module, so shared code loads once and a lab can be shared. */
   readonly files?: readonly string[];
   readonly env?: Readonly<Record<string, string>>;
-  /** The default is 15 minutes. */
+  /** The default is 30 minutes. */
   readonly deadlineSeconds?: number;
   /** No other job runs at the same time. */
   readonly runsAlone?: boolean;

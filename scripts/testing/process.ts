@@ -4,7 +4,7 @@ import { pathToFileURL } from "node:url";
 import { fromRoot } from "../run.ts";
 import type { Job } from "./job.ts";
 
-/** Three times the time of the longest job of CI. */
+/** Three times the time of the longest lab of CI. */
 const DEADLINE_SECONDS = 1_800;
 /** How long a job may take to end after SIGTERM, before it gets SIGKILL. */
 const GRACE_MS = 5_000;

@@ -45,6 +45,8 @@ const ONE_CORE = "vm/mesh_kernel";
 const ON_DISK = { TMPDIR: Deno.env.get("TMPDIR") ?? "/var/tmp" };
 
 const MACHINES_DEADLINE_SECONDS = 1_800;
+/** The longest job of CI takes 25 minutes on a busy machine. */
+const ADAPTERS_DEADLINE_SECONDS = 3_600;
 /** Each can take half an hour on a busy machine. */
 const LONGEST: readonly string[] = [
   "home/year",
@@ -89,7 +91,8 @@ export function realJob(...names: readonly string[]): RealJob {
 
 export function volumeAdaptersJob(): RealJob {
   const files = plainTests().filter(isVolumeAdapterTest);
-  return { ...testJob("volumes/adapters", files), area: "volumes", env: ON_DISK };
+  const job = testJob("volumes/adapters", files);
+  return { ...job, area: "volumes", env: ON_DISK, deadlineSeconds: ADAPTERS_DEADLINE_SECONDS };
 }
 
 /** The same job with other engines. The hosts of a lab get them in turn. */
