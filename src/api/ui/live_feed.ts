@@ -84,7 +84,8 @@ export class LiveFeed {
   /** The services whose counts may have changed since the last batch. */
   readonly #touched = new Set<string>();
   #seq = 0;
-  #changed = new Map<string, RowTable>();
+  /** Rows of different tables can have the same id, such as a deployment and its job. */
+  #changed = new Map<string, { readonly table: RowTable; readonly id: string }>();
   #flushPlanned = false;
   #cluster: ClusterRow | undefined;
   #clusterText = "";
@@ -154,7 +155,7 @@ export class LiveFeed {
   #noteUnstoredChange(row: TaskRow): void {
     const known = this.#rows.task.get(row.id);
     if (!known || known === row || JSON.stringify(known) === JSON.stringify(row)) return;
-    this.#changed.set(row.id, "task");
+    this.#noteChange("task", row.id);
     this.#touched.add(row.service);
     this.#planFlush();
   }
@@ -210,10 +211,14 @@ export class LiveFeed {
       const rows = this.#rows[table] as Map<string, unknown>;
       if (op === "remove") rows.delete(object.ID);
       else rows.set(object.ID, this.#rowOf(table, object as never));
-      this.#changed.set(object.ID, table);
+      this.#noteChange(table, object.ID);
       for (const id of this.#servicesOf(change)) this.#touched.add(id);
     }
     if (this.#changed.size > 0) this.#planFlush();
+  }
+
+  #noteChange(table: RowTable, id: string): void {
+    this.#changed.set(`${table} ${id}`, { table, id });
   }
 
   /** The ids of the services whose counts a change can affect. */
@@ -237,7 +242,7 @@ export class LiveFeed {
   #flush(): void {
     const put: Record<string, unknown[]> = {};
     const gone: Record<string, string[]> = {};
-    for (const [id, table] of this.#changed) {
+    for (const { table, id } of this.#changed.values()) {
       const row = this.#rows[table].get(id);
       if (row) (put[table] ??= []).push(row);
       else (gone[table] ??= []).push(id);

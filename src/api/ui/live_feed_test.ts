@@ -148,3 +148,21 @@ Deno.test("without a leader, open and new pages show a task that this machine ha
   assert.deepEqual(await shownSoon(), ["running", 1]);
   feed.close();
 });
+
+Deno.test("a page hears of two rows that have the same id in different tables", async () => {
+  const clock = new ManualClock();
+  const cluster = new FakeCluster();
+  cluster.fill({ nodes: 1, services: 1, tasks: 1 });
+  const [service] = cluster.store.all("service");
+  const [node] = cluster.store.all("node");
+  const feed = new LiveFeed(cluster.backend(), clock, "e", []);
+  const tables: string[] = [];
+  const send = (_at: string, text: string) =>
+    void tables.push(...Object.keys(JSON.parse(text).put));
+  feed.join({ send }, (await feed.snapshot()).at);
+  cluster.apply({ op: "update", table: "service", object: service! });
+  cluster.apply({ op: "create", table: "node", object: { ...node!, ID: service!.ID } });
+  await clock.advance(100);
+  assert.deepEqual(tables.sort(), ["node", "service"]);
+  feed.close();
+});
