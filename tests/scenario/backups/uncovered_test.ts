@@ -64,7 +64,7 @@ for (const mount of ["/srv/apps:/a:ro", `${DATA}:/a:ro`, `${DATA}/db:/a:ro`, "/s
     await world.ask(`${SHOP}/update`);
     await world.pass(90, () => assert.ok(!mustLeaveData(store, tool!)));
     assert.equal(await world.ended(), "undone");
-    assert.match(world.told(), /the old version and its data are back:/);
+    assert.match(world.told(), /the old version and its data are back;/);
   });
 }
 
