@@ -130,7 +130,10 @@ Deno.test("the leader's verdict follows the tasks and the update", async () => {
   write((tx) => tx.create("task", makeTask("t", { ServiceID, Spec: Spec.TaskTemplate! })));
   setTask({ State: "pending", Err: "no suitable node" });
   assert.equal(after(599), undefined);
-  assert.equal(after(600)?.Reason, "shop_web: did not converge within 600 s: no suitable node");
+  assert.equal(
+    after(600)?.Reason,
+    'shop_web: did not converge within 600 s, with the error "no suitable node"',
+  );
   setTask({ State: "running", Message: "unhealthy" });
   assert.match(after(10)?.Reason ?? "", /^shop_web: it runs, but is unhealthy/);
   setTask({ State: "running" });

@@ -86,7 +86,7 @@ Deno.test("judge: a client that waits for stable tasks never accepts a crash loo
   await using world = await StackWorld.start();
   world.programs["app:1"] = () => ({ ends: 3 });
   assert.deepEqual(await run(world, web("app:1"), { TimeoutMs: 30_000 }), fails(30));
-  assert.match(reason(world), /within 30 s: .*non-zero exit/);
+  assert.match(reason(world), /within 30 s, with the error "non-zero exit/);
 });
 
 Deno.test("judge: an app that crashes until its database answers converges", async () => {
@@ -122,7 +122,7 @@ Deno.test("judge: a crash loop fails once the app has nothing to wait for", asyn
     const File = file({ web: APP, ...others });
     const { ok, seconds } = await run(world, File, UP);
     assert(!ok && seconds < limit, `${File}: ${ok} after ${seconds} s`);
-    assert.match(reason(world), /^shop_web: its tasks keep failing: .*non-zero exit/);
+    assert.match(reason(world), /^shop_web: its tasks keep failing, with the error "non-zero exit/);
     world.programs["app:1"] = () => ({});
     assert((await run(world, File, UP)).ok, "earlier crashes do not count");
   }
