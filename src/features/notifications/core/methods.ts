@@ -65,7 +65,8 @@ function checkSpec(spec: ChannelSpec): void {
 
 function formFlaw(spec: ChannelSpec): string | undefined {
   for (const setting of SETTINGS) {
-    const [field, value = ""] = [FORMS[spec.Kind][setting], spec[setting]];
+    const field = FORMS[spec.Kind][setting];
+    const value = spec[setting] ?? "";
     const label = (field?.label ?? setting).toLowerCase();
     if (value && !field) return `${spec.Kind} has no setting "${label}": leave it out`;
     if (!value && field && !field.optional) return `give the ${label}`;

@@ -136,7 +136,8 @@ function wantedReplicas(
     const needed = sum / perTask;
     const usedPerTask = Math.round(sum / uses.length / perTask * target);
     const verb = resource === "requests" ? "are" : "is";
-    const [use, wish] = [usedPerTask, target].map((amount) => amountText(resource, amount));
+    const use = amountText(resource, usedPerTask);
+    const wish = amountText(resource, target);
     const why = `${resource} ${verb} at ${use}, target ${wish}`;
     const isNear = (count: number) => Math.abs(count / now - 1) <= TOLERANCE;
     if (needed > now) return { replicas: isNear(needed) ? now : Math.ceil(needed), why };
