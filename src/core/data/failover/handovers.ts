@@ -15,7 +15,7 @@ export function handoverOf(volume: Volume | undefined, nodeId: string): Handover
   return HandedOver && UsedAt < HandedOver.At && isLeft(volume!, nodeId) ? HandedOver : undefined;
 }
 
-/** Whether the app has left data on the node, and has gone on with every write of all that data. */
+/** Whether the app has used data on the node, and the node has handed all of it over. */
 export function hasHandedOver(view: View, app: string, nodeId: string): boolean {
   const used = projectData(view, app)
     .map(({ name }) => view.get("volume", name))
