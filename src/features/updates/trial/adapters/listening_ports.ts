@@ -67,15 +67,27 @@ async function namesIn(folder: string, limit: number): Promise<string[]> {
   return names;
 }
 
+interface Process {
+  readonly pid: string;
+  /** The text of `/proc/PID/cgroup`. */
+  readonly groups: string;
+}
+
+async function readProcesses(): Promise<Process[]> {
+  const pids = (await namesIn("/proc", MAX_PROCESSES)).filter((name) => /^\d+$/.test(name));
+  const processes: Process[] = [];
+  for (const pid of pids) processes.push({ pid, groups: await textOf(`/proc/${pid}/cgroup`) });
+  return processes;
+}
+
+/** A trial asks about all containers of its app at once, so they share one reading. */
+let reading: Promise<Process[]> | undefined;
+
 /** The pids of a container. Each cgroup driver puts the container's id into its group's name. */
 async function processesOf(id: string): Promise<string[]> {
-  const own: string[] = [];
-  for (const pid of await namesIn("/proc", MAX_PROCESSES)) {
-    if (!/^\d+$/.test(pid) || !(await textOf(`/proc/${pid}/cgroup`)).includes(id)) continue;
-    own.push(pid);
-    if (own.length === MAX_OWN_PROCESSES) break;
-  }
-  return own;
+  reading ??= readProcesses().finally(() => reading = undefined);
+  const own = (await reading).filter(({ groups }) => groups.includes(id));
+  return own.slice(0, MAX_OWN_PROCESSES).map(({ pid }) => pid);
 }
 
 /** The ports of these processes in the network of process `networkPid`, such as `80/tcp`. */
