@@ -43,6 +43,7 @@ import { KeptStacks, stacksKey } from "./stack_rows.ts";
 import type { ListedStack } from "@/src/features/stacks/overview/listed_stack.model.ts";
 import { store } from "./store.ts";
 import type { Loaded } from "./loading.ts";
+import { withCause } from "@/src/base/errors.ts";
 
 /** Time alone begins and ends some problems, so the feed cannot announce them. */
 const PROBLEMS_EVERY_MS = 2_000;
@@ -285,7 +286,7 @@ class Guarded extends Component<{ children: ComponentChildren }, { error?: Error
   }
   render() {
     const { error } = this.state;
-    if (error) return <Failure message={`This page failed: ${error.message}`} />;
+    if (error) return <Failure message={withCause("This page failed", error.message)} />;
     return this.props.children;
   }
 }

@@ -14,7 +14,7 @@ export async function managerContact(
 ): Promise<Finding> {
   const failureAt = async (address: string) => {
     const reached = await callMachine(client, undefined, MACHINE_CALLS.reach, { address });
-    return reached.ok ? [] : [`${address}: ${reached.why}`];
+    return reached.ok ? [] : [`${address} (${reached.why})`];
   };
   let failures: string[];
   try {

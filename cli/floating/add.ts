@@ -2,6 +2,7 @@ import { NotConvergedError } from "../exit_codes.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { listFloating, namesOf } from "./listed.ts";
 import { AGAIN, poll } from "../poll.ts";
+import { withCause } from "@/src/base/errors.ts";
 
 const POLL_MS = 500;
 const MAX_POLLS = 60;
@@ -42,7 +43,7 @@ function untilHeld({ client, env, warn }: VerbContext, address: string): Promise
     }
     if (polls >= MAX_POLLS) {
       throw new NotConvergedError(
-        `${address} was added, but does not work: ${Problem ?? "see fleet floating ls"}`,
+        withCause(`${address} was added, but does not work`, Problem ?? "see fleet floating ls"),
       );
     }
     return AGAIN;

@@ -96,7 +96,9 @@ export function planImport(
     ({ Name }) => Name,
   ).flatMap((network) => {
     if (network.ConfigFrom?.Network || (network.Driver ?? "overlay") !== "overlay") {
-      leftOut.push(`network ${network.Name}: driver ${network.Driver} must be set up on each node`);
+      leftOut.push(
+        `network ${network.Name}, because driver ${network.Driver} must be set up on each node`,
+      );
       return [];
     }
     return [networkRequest(network, options.keepSubnets)];
@@ -112,7 +114,7 @@ export function planImport(
   for (const { Spec } of fresh("service", from.services, to.services, named)) {
     const why = unsupported(Spec);
     if (why !== undefined) {
-      leftOut.push(`service ${Spec.Name}: ${why}`);
+      leftOut.push(`service ${Spec.Name}, because ${why}`);
       continue;
     }
     const needs = (Spec.TaskTemplate?.ContainerSpec?.Secrets ?? [])
@@ -120,7 +122,7 @@ export function planImport(
     for (const name of needs) waiting.get(name)?.push(Spec.Name ?? "");
     if (needs.length > 0) continue;
     const { json, warnings } = withSafeIntegers(JSON.stringify(Spec));
-    leftOut.push(...warnings.map((warning) => `a value of service ${Spec.Name}: ${warning}`));
+    leftOut.push(...warnings.map((warning) => `a value of service ${Spec.Name}; ${warning}`));
     services.push(serviceSpec(JSON.parse(json) as ServiceSpec, from, options.stopped));
   }
   return {
@@ -205,7 +207,7 @@ function nodeChanges(
       const why = twins.length === 0
         ? "no such node has joined yet"
         : "several nodes have that name";
-      leftOut.push(`labels ${text} of node ${hostname}: ${why}`);
+      leftOut.push(`labels ${text} of node ${hostname}, because ${why}`);
       continue;
     }
     const [twin] = twins;

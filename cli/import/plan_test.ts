@@ -64,10 +64,10 @@ Deno.test("an import creates what it can and lists the rest with reasons", () =>
     "create service web",
     "label node h1: rack=1",
     "create secret pw by hand, because a Swarm does not reveal its data: needed by db",
-    "left out: network mac: driver macvlan must be set up on each node",
-    "left out: service csi: it mounts a cluster volume (CSI)",
-    "left out: service plug: it installs a plugin on the engines; install it on each node",
-    "left out: labels zone=b of node gone: no such node has joined yet",
+    "left out: network mac, because driver macvlan must be set up on each node",
+    "left out: service csi, because it mounts a cluster volume (CSI)",
+    "left out: service plug, because it installs a plugin on the engines; install it on each node",
+    "left out: labels zone=b of node gone, because no such node has joined yet",
   ]);
   assert.deepEqual(plan.networks, [{
     Name: "back",

@@ -1,4 +1,4 @@
-import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
+import { FleetError, kindOf, withCause } from "@/src/base/errors.ts";
 import { checkFileObjectName } from "@/src/model/names.ts";
 import type {
   ApiConfig,
@@ -160,14 +160,14 @@ async function apply(
     Configs: plan.configs.map(({ Spec }) => Spec),
     Services: plan.services,
   };
-  const failures: string[] = [];
+  const failures: { what: string; error: FleetError }[] = [];
   const attempt = async (what: string, act: () => Promise<unknown>, parts: string[] = []) => {
     try {
       await act();
       for (const part of [...parts, what]) print(`done: ${part}`);
     } catch (error) {
       if (!(error instanceof FleetError)) throw error;
-      failures.push(`${what}: ${messageOf(error)}`);
+      failures.push({ what, error });
     }
   };
   const deploy = (stack: string, body: object) =>
@@ -179,7 +179,7 @@ async function apply(
       .then(() => stacks.push(stack), (error) => {
         // A cluster that takes no work refuses every stack, so the import does not begin.
         if (!(error instanceof FleetError) || error.kind === "unavailable") throw error;
-        failures.push(`stack ${stack}: ${error.message}`);
+        failures.push({ what: `stack ${stack}`, error });
       });
   }
   if (!dryRun) {
@@ -216,6 +216,7 @@ async function apply(
       });
     }
   }
-  for (const failure of failures) warn(`${dryRun ? "would fail" : "failed"}: ${failure}`);
+  const outcome = dryRun ? "would fail" : "has failed";
+  for (const { what, error } of failures) warn(withCause(`${what} ${outcome}`, error));
   return failures.length > 0 ? EXIT.failed : EXIT.ok;
 }

@@ -45,7 +45,7 @@ function dataJob<Answer, Result extends Pick<JobResult, "ID" | "Problem">>(
       if (!progress) {
         if (result?.ID !== id) return "unknown";
         if (result.Problem === undefined) return { result };
-        throw new FleetError("unavailable", `${failure}: ${result.Problem}`);
+        throw new FleetError("unavailable", withCause(failure, result.Problem));
       }
       if (progress.Problem !== undefined) {
         throw new FleetError(

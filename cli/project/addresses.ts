@@ -15,7 +15,7 @@ import type { Served, Sighting } from "@/src/features/domains/model/served.ts";
 import type { ListedFloating } from "@/src/features/floating/model/floating.ts";
 import { floatingAddressFor } from "@/src/features/floating/model/held.ts";
 import { listFloating } from "../floating/listed.ts";
-import { withCause } from "@/src/base/errors.ts";
+import { causeSuffix, withCause } from "@/src/base/errors.ts";
 import { NotConvergedError } from "../exit_codes.ts";
 import type { VerbContext } from "../verb.ts";
 import { hasLocalMesh } from "@/src/model/ports/node_mesh.ts";
@@ -194,7 +194,7 @@ function told(url: string, { State, Why, On }: Sighting & { On?: readonly string
   const name = url.replace(/^https?:\/\//, "");
   if (State === "unchecked") return `${name} (not checked)`;
   if (State !== "served") {
-    return `${name} is not served${State === "pending" ? " yet" : ""}: ${Why}`;
+    return `${name} is not served${State === "pending" ? " yet" : ""}${causeSuffix(Why)}`;
   }
   return [On ? `${url} only on ${On.join(", ")}` : url, Why].filter(Boolean).join(": ");
 }

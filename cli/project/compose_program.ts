@@ -1,5 +1,5 @@
 /** Starts a project with the real Docker Compose, on the connected node's engine. */
-import { FleetError, messageOf } from "@/src/base/errors.ts";
+import { FleetError, withCause } from "@/src/base/errors.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
 import { ignoreMissing } from "@/src/client/client.ts";
 import { segment } from "@/src/client/query.ts";
@@ -169,9 +169,10 @@ async function createNetworks(
     };
     await client.post("/networks/create", { body }).catch((error) =>
       warn(
-        `network ${Name} cannot keep the subnet ${Subnet}, so Compose chooses one: ${
-          messageOf(error)
-        }`,
+        withCause(
+          `network ${Name} cannot keep the subnet ${Subnet}, so Compose chooses one`,
+          error,
+        ),
       )
     );
   }

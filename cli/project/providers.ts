@@ -1,5 +1,5 @@
 /** Runs the programs of services with `provider`, by Docker Compose's protocol. */
-import { FleetError } from "@/src/base/errors.ts";
+import { FleetError, withCause } from "@/src/base/errors.ts";
 import { maybeJson } from "@/src/base/parse_json.ts";
 import type { Provide, Provider } from "@/src/features/stacks/read/client/providers.ts";
 import { isClone } from "@/src/features/stacks/records/is_clone.client.ts";
@@ -29,7 +29,7 @@ export const providing = (context: VerbContext, step: Step): Provide => async (p
   const args = [`--project-name=${project}`, step, ...flags, key];
   const { code, text } = await run(context, provider, args);
   const failure = (why: string) =>
-    new FleetError("unavailable", `the provider ${program} has failed for ${key}: ${why}`);
+    new FleetError("unavailable", withCause(`the provider ${program} has failed for ${key}`, why));
   const variables: Record<string, string> = {};
   for (const line of text.split("\n").filter((one) => one.trim() !== "")) {
     const { type = "info", message = line } = Object(maybeJson(line)) as Record<string, string>;

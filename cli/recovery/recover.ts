@@ -3,6 +3,7 @@ import type { ManagerCounts } from "@/src/model/cluster/tolerance.ts";
 import { confirm } from "../confirm.ts";
 import { EXIT } from "../exit_codes.ts";
 import { defineVerb } from "../verb.ts";
+import { withCause } from "@/src/base/errors.ts";
 
 export const verb = defineVerb({
   define: (command) =>
@@ -88,7 +89,7 @@ function elsewhere(state: string, error: string | undefined, managers: readonly 
   if (state === "locked") return ['This manager is locked: "fleet unlock" first.'];
   if (state === "error") {
     return [
-      `This node's manager or worker is not running: ${error ?? "unknown"}`,
+      withCause("This node's manager or worker is not running", error ?? "unknown"),
       "Take the first way that is open to you. None of them deletes volumes or folders of apps.",
       "1. Fix the cause (disk space, a file's mode, what the error says), and restart the agent.",
       "Before any other way, copy the agent's data directory: leaving erases the cluster's state here.",

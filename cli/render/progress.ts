@@ -6,6 +6,8 @@ import { timeText } from "./text.ts";
 import { failedForGood, mayFinish } from "@/src/model/tasks/task_endings.ts";
 import { healthFailure, poorHealth } from "@/src/model/tasks/task_health.ts";
 import { isRollingOut } from "@/src/model/services/service.ts";
+import { causeSuffix, withCause } from "@/src/base/errors.ts";
+import { withoutTaskWord } from "@/src/model/tasks/task_restarts.ts";
 
 /**
  * How long a service's tasks must keep running before the service counts as converged. The
@@ -40,7 +42,9 @@ export function stepProgress(
     if (restsUntilDue(seen.service)) {
       const run = seen.service.Schedule?.Runs.findLast(({ StartedAt }) => StartedAt);
       const wasWatched = state.lines.length > 0;
-      if (wasWatched && run?.State === "failed") return paused(state, `the run failed: ${run.Err}`);
+      if (wasWatched && run?.State === "failed") {
+        return paused(state, withCause("the run failed", withoutTaskWord(run.Err ?? "")));
+      }
       const next = seen.service.Schedule?.Next ?? "never";
       return withLine({ ...state, outcome: { kind: "converged" } }, {
         id: "next run",
@@ -119,7 +123,7 @@ function paused(state: ProgressState, message: string): ProgressState {
 function newestError({ tasks }: Observation): string {
   const newest = tasks.filter(({ Status }) => Status.Err)
     .sort((a, b) => (a.Status.Timestamp ?? "") < (b.Status.Timestamp ?? "") ? 1 : -1)[0];
-  return newest ? `: ${newest.Status.Err}` : "";
+  return causeSuffix(withoutTaskWord(newest?.Status.Err ?? ""));
 }
 
 function finish(state: ProgressState, id: string): ProgressState {

@@ -5,6 +5,8 @@ import { type ListOptions, type ListShape, renderList } from "./list.ts";
 import { naturalCompare } from "./natural_sort.ts";
 import { ago, shortId } from "./text.ts";
 import type { Output } from "./table.ts";
+import { causeSuffix } from "@/src/base/errors.ts";
+import { withoutTaskWord } from "@/src/model/tasks/task_restarts.ts";
 
 /** The count of missed runs is capped at this number. */
 const MANY = 1_000;
@@ -62,7 +64,7 @@ export function renderRuns(name: string, schedule: ApiSchedule, nowMs: number): 
         time(run.Due),
         time(run.StartedAt),
         time(run.EndedAt),
-        resultText(run) + (run.Err === undefined ? "" : `: ${run.Err}`),
+        resultText(run) + causeSuffix(withoutTaskWord(run.Err ?? "")),
       ]),
     ],
   }];

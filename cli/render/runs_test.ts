@@ -56,7 +56,7 @@ Deno.test("the runs of a service are listed in the schedule's time zone, newest 
       "Runs of backup (0 3 * * *, Europe/Berlin). Next: 2026-12-22 03:00:00, in 2 hours",
       "DUE                   STARTED               ENDED                 RESULT",
       "2026-12-21 03:00:00   2026-12-21 03:00:00   2026-12-21 03:05:00   complete",
-      "2026-12-20 03:00:00   2026-12-20 03:00:00   2026-12-20 03:01:30   failed: task: non-zero exit (1)",
+      "2026-12-20 03:00:00   2026-12-20 03:00:00   2026-12-20 03:01:30   failed: non-zero exit (1)",
       "2026-12-18 03:00:00                                               2 runs missed: no manager was there to start it",
       "",
     ].join("\n"),

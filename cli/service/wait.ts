@@ -9,6 +9,7 @@ import { INITIAL_PROGRESS, type Observation, type Outcome } from "../render/prog
 import type { VerbContext } from "../verb.ts";
 import { AGAIN, poll } from "../poll.ts";
 import { dataWait, waitsForPerson } from "@/src/model/data/data_waits.ts";
+import { withCause } from "@/src/base/errors.ts";
 
 /** A reason must last this long before it ends the wait. The scheduler renews reasons lazily. */
 const LASTING_MS = 5_000;
@@ -82,7 +83,7 @@ function checkOutcome(outcome: Outcome, options: WaitOptions): void {
   if (outcome.kind === "paused") throw new NotConvergedError(outcome.message);
   if (outcome.kind === "rolled-back" && !options.rollback) {
     throw new NotConvergedError(
-      `the service was rolled back to its previous spec: ${outcome.message}`,
+      withCause("the service was rolled back to its previous spec", outcome.message),
     );
   }
 }

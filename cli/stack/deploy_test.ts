@@ -289,7 +289,7 @@ Deno.test("a failed deployment is reported as a whole, even if a log cannot be r
       path.endsWith("/logs") ? new Response("a text without frames") : undefined,
   });
   const { code, err } = await deployText(cluster, "services: {web: {image: x}}", "--timeout 1s");
-  assert.match(err, /task \S+: exit 1\n/);
+  assert.match(err, /shop_web has failed: [^:]*, with the error "exit 1"\n/);
   assert.match(err, /Stack shop did not converge: shop_web\n$/);
   assert.equal(code, EXIT.notConverged);
 });

@@ -3,7 +3,7 @@ import { printableLine } from "@/src/base/printable.ts";
 import { ApiError, ConnectError } from "@/src/client/client.ts";
 import type { ApiTask } from "@/src/client/api_types.ts";
 import { deploymentSource, hasSucceeded } from "@/src/features/stacks/deploy/deployments.client.ts";
-import { findingsOf } from "@/src/features/stacks/verdict/deployment_findings.model.ts";
+import { causeOf, findingsOf } from "@/src/features/stacks/verdict/deployment_findings.model.ts";
 import { findingLines } from "@/src/features/stacks/records/model/finding.ts";
 import type { Deployment } from "@/src/features/stacks/records/model/stack.ts";
 import { EXIT } from "../exit_codes.ts";
@@ -11,6 +11,8 @@ import type { VerbContext } from "../verb.ts";
 import { awaitJob, type Followed, followJob } from "../jobs/follow.ts";
 import { readLogFrames } from "@/src/base/log_frames.ts";
 import { segment } from "@/src/client/query.ts";
+import { withCause } from "@/src/base/errors.ts";
+import { withoutTaskWord } from "@/src/model/tasks/task_restarts.ts";
 
 /** Number of log lines to show for a failed task. */
 const LOG_LINES = 10;
@@ -61,7 +63,7 @@ export async function followDeployment(
     for (const { Name, State, Trouble } of Services) {
       if (State !== "waiting" || !Trouble || said.get(Name) === Trouble.Err) continue;
       said.set(Name, Trouble.Err);
-      print(`${Name}: ${Trouble.Err}`);
+      print(`${Name}: ${withoutTaskWord(Trouble.Err)}`);
     }
   };
   const job = deploymentJob(context, first, show);
@@ -82,10 +84,11 @@ export async function followDeployment(
     return EXIT.notConverged;
   }
   const bad = record.Services.filter(({ Reason }) => Reason);
-  for (const { Name, State, Reason, Trouble } of bad) {
-    warn(`${Name}: ${State === "rolled-back" ? "rolled back" : "failed"}: ${Reason}`);
+  for (const progress of bad) {
+    const { Name, State, Trouble } = progress;
+    const outcome = State === "rolled-back" ? "was rolled back" : "has failed";
+    warn(withCause(`${Name} ${outcome}`, causeOf(progress)));
     if (!Trouble) continue;
-    if (!Reason!.includes(Trouble.Err)) warn(`    task ${Trouble.Task}: ${Trouble.Err}`);
     for (const line of await logOf(context, Trouble.Task)) warn(`    | ${line}`);
   }
   warn(`Stack ${stack} did not converge: ${bad.map(({ Name }) => Name).join(", ")}`);

@@ -22,7 +22,7 @@ async function outputAfter(Err: string, Result: "works" | "not-checked"): Promis
 
 Deno.test("a service that is seen running between two crashes has not converged", async () => {
   assert.deepEqual(await outputAfter("task: non-zero exit (2)", "not-checked"), [
-    "shop_web: task: non-zero exit (2)",
+    "shop_web: non-zero exit (2)",
     "shop_web has crashed during its start, and may crash again: see fleet status shop",
     "Stack shop started",
   ]);

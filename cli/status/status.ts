@@ -85,7 +85,7 @@ async function stoppedLines(client: ApiClient): Promise<string[]> {
   if (!health?.Waiting?.length) return [];
   const lines = [...Map.groupBy(health.Waiting, ({ Reason }) => Reason)]
     .map(([reason, tasks]) =>
-      `Not running: ${namesText(tasks.map(({ Name }) => Name))}: ${reason}`
+      `Not running: ${namesText(tasks.map(({ Name }) => Name))}; ${reason}`
     );
   return [...lines, stepText(START_WITHOUT_LEADER)];
 }

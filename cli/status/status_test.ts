@@ -135,6 +135,6 @@ Deno.test("a worker that is left alone says what it has stopped, why, and what s
     return Response.json(path === "/fleet/self/health" ? { Waiting } : []);
   });
   const { err } = await runFleet(["status"], { host: agent.host });
-  assert.match(err, /runs no app.*\n.*Not running: shop_db.1, wiki_db.1: it was cut off\n/);
+  assert.match(err, /runs no app.*\n.*Not running: shop_db.1, wiki_db.1; it was cut off\n/);
   assert.match(err, /If they stay off, type on a manager: fleet recover/);
 });

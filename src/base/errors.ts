@@ -114,6 +114,9 @@ export function withCause(failure: string, cause: unknown): string {
   return `${failure}${reason.includes(": ") ? ";" : ":"} ${reason}`;
 }
 
+/** What {@link withCause} adds to a failure. Empty if no cause is known. */
+export const causeSuffix = (cause: string | undefined): string => cause ? withCause("", cause) : "";
+
 /** Refuses a user's input. @throws FleetError invalid */
 export function bad(message: string): never {
   throw new FleetError("invalid", message);

@@ -1,6 +1,6 @@
 import { withoutRpcCode } from "../base/rpc_code.ts";
 import { keepAbortable } from "../base/abortable.ts";
-import { type ErrorKind, FleetError } from "../base/errors.ts";
+import { causeSuffix, type ErrorKind, FleetError } from "../base/errors.ts";
 import { trustMachineAuthorities, unixHttpClient } from "../base/outgoing.ts";
 import { close, type Duplex } from "../base/duplex.ts";
 import { type ClientTls, tlsOptions } from "./client_tls.ts";
@@ -318,9 +318,12 @@ function connectError(host: string, error: unknown, changes = false): ConnectErr
   const unknown = changes
     ? '; the change may have been made: check "fleet audit" before you try again'
     : "";
-  return new ConnectError(`the connection to the agent at ${host} failed: ${cause}${unknown}`, {
-    cause: error,
-  });
+  return new ConnectError(
+    `the connection to the agent at ${host} failed${causeSuffix(cause)}${unknown}`,
+    {
+      cause: error,
+    },
+  );
 }
 
 function kindOfStatus(status: number): ErrorKind {

@@ -4,7 +4,7 @@ import type { Infer } from "../model/json.ts";
 import { KERNEL_CALLS, MACHINE_CALLS } from "../model/calls/kernel_calls.ts";
 import { unfitEngine } from "../model/nodes/unfit_engines.ts";
 import { parseHostPort } from "../base/addresses.ts";
-import { factsOf, FleetError, messageOf } from "../base/errors.ts";
+import { factsOf, FleetError, messageOf, withCause } from "../base/errors.ts";
 import { machineFamily, missingOf } from "../base/installed.ts";
 import { installCommand, type Program, programsOfNode } from "../base/programs.ts";
 import type { Inspection } from "../adapters/docker/inspection.ts";
@@ -197,7 +197,7 @@ async function reachAsDialled(address: string, state: LocalState): Promise<Reach
   if (plain.ok) return plain;
   const last = inner === undefined ? plain : await tryAt(inner, parseHostPort(address, 0).port);
   if (last.ok) return { ...last, tunnelled: true };
-  return first ? { ...plain, why: `${plain.why}, and at ${via}: ${first.why}` } : plain;
+  return first ? { ...plain, why: withCause(`${plain.why}, and at ${via}`, first.why) } : plain;
 }
 
 /**

@@ -43,17 +43,22 @@ Deno.test("no problem advises the doctor, which prints the problems", async () =
   assert.deepEqual(advice, []);
 });
 
-/** A caught error, or a field in which a record stores one. */
-const CAUGHT = /: \$\{(messageOf\(|errorLine\(|(error|cause)\.message|[\w.?]*(Problem|Reason)\})/;
-/** Words before a caught error. A bare name, as in `network ${name}: …`, is no failure. */
-const CHAIN = new RegExp(`([a-z]|\\w \\w+ \\$\\{[^}]*\\})${CAUGHT.source}`);
-/** The prefixes of errors and warnings, a state, and a file's failure, whose cause is the system's one reason. */
-const SINGLE = /(`error|`warning|`failed|cannot be (read|created)|cannot (read|create) \S+): \$\{/;
+/** A caught error, or a value whose name says that it holds a cause. */
+const CAUSE_CALL = /(messageOf|errorLine|reasons?Of|causeOf|failureText)\(/;
+const CAUSE_NAME =
+  /[\w.?!]*\b([Pp]roblem|[Rr]eason|[Ww]hy|Err|error|[Mm]essage|cause|failure|[Rr]efusal|obstacle|fault|said|detail)\b/;
+/** Words before a cause. A bare name, as in `network ${name}: …`, is no failure. */
+const FAILURE = /([a-z`]|\w \w+ \$\{[^}]*\})/;
+const CHAIN = new RegExp(`${FAILURE.source}: \\$\\{(${CAUSE_CALL.source}|${CAUSE_NAME.source})`);
+/** Labels that are no failures, and a file's failure, whose cause is the system's one reason. */
+const SINGLE =
+  /(`error|`warning|`WARNING|\blast|replicas|on network \S+|cannot be (read|created)|cannot (read|create) \S+): \$\{/;
 /** Docker's own texts, which its clients and their users' scripts match. */
-const DOCKERS = /from daemon: |Error grabbing logs: |toomanyrequests: |Failed to remove /;
+const DOCKERS =
+  /(from daemon|Error grabbing logs|toomanyrequests|heartbeat failure|(update|rollback) paused|`task): |Failed to remove /;
 
 Deno.test("a message adds a cause only through withCause", async () => {
-  const chains = (await sourceLines(["cli", "src"]))
+  const chains = (await sourceLines(["cli", "src", "ui"]))
     .filter((line) => CHAIN.test(line))
     .filter((line) => ![SINGLE, DOCKERS].some((exempt) => exempt.test(line)));
   assert.deepEqual(chains, []);
@@ -62,10 +67,15 @@ Deno.test("a message adds a cause only through withCause", async () => {
 /** A call of a logger, up to the end of the line with its text. */
 const LOG = /\.log\(\s*[^,\n]+,\s*.*/g;
 
+/** The formatter breaks a long template at the start of a value. */
+const BROKEN_VALUE = /\$\{\n\s*/g;
+
 /** The lines of the source without tests and logs, each as `FILE: LINE`. */
 async function sourceLines(folders: readonly string[]): Promise<string[]> {
-  const files = (await sourceFiles(folders)).filter((file) => !file.endsWith("_test.ts"));
+  const files = (await sourceFiles(folders)).filter((file) => !/_test\.tsx?$/.test(file));
   return files.flatMap((file) =>
-    sourceText(file).replace(LOG, "").split("\n").map((line) => `${file}: ${line.trim()}`)
+    sourceText(file).replace(LOG, "").replace(BROKEN_VALUE, "${").split("\n").map((line) =>
+      `${file}: ${line.trim()}`
+    )
   );
 }

@@ -219,7 +219,7 @@ export class ExecutorContract {
     await this.#with(async ({ drive }) => {
       const run = drive(this.#task("noimage", { container: { Image: "no/such:image" } }));
       await run.to("rejected");
-      assert.match(run.status.Err ?? "", /^No such image: no\/such:image: cannot pull it: \S/);
+      assert.match(run.status.Err ?? "", /^No such image: no\/such:image; [^:]+[:;] \S/);
       assert.deepEqual(run.status.Fault, { Pull: true });
     });
   }

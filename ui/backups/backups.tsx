@@ -16,6 +16,7 @@ import { checkState } from "./check_state.ts";
 import { BackUp, CancelJob, PlanBackups, Restore } from "./dialogs.tsx";
 import { backupsPage, volumePath } from "./paths.ts";
 import { SetUp, useRepository } from "./repository.tsx";
+import { withCause } from "@/src/base/errors.ts";
 
 const LOOK_EVERY_MS = 1_500;
 const SNAPSHOTS = "/api/fleet/repository/snapshots";
@@ -121,7 +122,10 @@ function Progress({ job: { Kind, Phase, Problem, Bytes = 0 } }: { job: VolumeJob
   if (Problem !== undefined) {
     return (
       <Failure
-        message={`The restore is stuck, so its tasks stay stopped while fleet keeps trying: ${Problem}`}
+        message={withCause(
+          "The restore is stuck, so its tasks stay stopped while fleet keeps trying",
+          Problem,
+        )}
       />
     );
   }

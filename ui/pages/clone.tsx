@@ -12,6 +12,7 @@ import { backTo, useLoaded, useStore } from "../hooks.ts";
 import type { Loaded } from "../loading.ts";
 import { Bar, Dialog, Failure, Name, Warnings, WhenLoaded } from "../parts/basics.tsx";
 import { Check, Field, useForm } from "../parts/field.tsx";
+import { withCause } from "@/src/base/errors.ts";
 
 /** The nodes measure the data for each plan, so a plan waits for a pause in typing. */
 const PAUSE_MS = 400;
@@ -147,7 +148,7 @@ function Progress({ name, onClose }: { name: string; onClose: () => void }) {
       <WhenLoaded of={loaded} rows={1}>
         {({ State, Job, Problem = "it was removed" }) =>
           State === "removing" || State === "gone"
-            ? <Failure message={`${name} was not made: ${Problem}`} />
+            ? <Failure message={withCause(`${name} was not made`, Problem)} />
             : (
               <>
                 <Bar value={0} of={0} tone="busy" label={Job?.Step ?? "starting"} />

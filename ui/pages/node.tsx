@@ -13,6 +13,7 @@ import { nodeState } from "../states.ts";
 import { reserved } from "../task_counts.ts";
 import { NODE_ACTIONS, type NodeAction, NodeChange } from "./node_changes.tsx";
 import { daysLeft } from "./nodes.tsx";
+import { causeSuffix } from "@/src/base/errors.ts";
 
 /** A node's own health report. */
 interface Health {
@@ -100,7 +101,7 @@ export function Node({ id, asked }: { id: string; asked: string }) {
               "State": (
                 <Dot
                   tone={state.tone}
-                  label={`${state.label}${node.message ? `: ${node.message}` : ""}`}
+                  label={state.label + causeSuffix(node.message)}
                 />
               ),
               "Availability": node.availability,

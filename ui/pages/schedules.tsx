@@ -8,6 +8,8 @@ import { dateTime, span } from "../format.ts";
 import { backTo, showPage, useLoaded, useNow, useStore } from "../hooks.ts";
 import { Dialog, Empty, Name, Table, Warnings, WhenLoaded } from "../parts/basics.tsx";
 import { forced, type ScheduledRun } from "@/src/model/services/service.ts";
+import { causeSuffix, withCause } from "@/src/base/errors.ts";
+import { withoutTaskWord } from "@/src/model/tasks/task_restarts.ts";
 
 const PAGE = "#/schedules";
 const LOOK_EVERY_MS = 3_000;
@@ -90,7 +92,7 @@ function Backups({ all }: { all: readonly BackupSchedule[] }) {
             <td>{nextText(Next, now)}</td>
             <td class={Last?.Problem ? "wide tone-bad" : "wide"}>
               {Last ? dateTime(Date.parse(Last.At)) : "none yet"}
-              {Last?.Problem && `, failed: ${Last.Problem}`}
+              {Last?.Problem && withCause(", failed", Last.Problem)}
             </td>
           </tr>
         ))}
@@ -122,7 +124,7 @@ function Row({ service: { ID, Spec, Schedule }, mayRun }: { service: Scheduled; 
       </td>
       <td class={last?.State === "failed" ? "wide tone-bad" : "wide"}>
         {last ? `${dateTime(Date.parse(last.Until ?? last.Due))}, ${last.State}` : "none yet"}
-        {last?.Err && `: ${last.Err}`}
+        {causeSuffix(withoutTaskWord(last?.Err ?? ""))}
       </td>
       <td class="actions">
         {mayRun && (

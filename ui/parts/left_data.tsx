@@ -10,6 +10,7 @@ import type { ListedVolume } from "@/src/features/volumes/inventory/volume_list.
 import { getJson, send } from "../api.ts";
 import { useLoaded } from "../hooks.ts";
 import { Warnings } from "./basics.tsx";
+import { withCause } from "@/src/base/errors.ts";
 
 const LOOK_EVERY_MS = 5_000;
 const MOVE_LOOK_MS = 500;
@@ -29,7 +30,7 @@ export function useLeftData(nodeId: string, parting: Parting) {
   );
   const rows = loaded.kind === "loading" || loaded.kind === "failed" ? [] : loaded.value;
   const lines = loaded.kind === "failed"
-    ? [`The machine's data cannot be listed: ${loaded.message}`]
+    ? [withCause("The machine's data cannot be listed", loaded.message)]
     : [
       ...drainMovesOf(rows).map((move) => `${move.Stack} ${drainMoveText(move)}`),
       ...describeDataLeftBehind(rows, nodeId, { parting, nowMs: Date.now() }),
@@ -67,6 +68,8 @@ async function move({ Name, NodeID }: ListedVolume, signal: AbortSignal): Promis
     const row = (await listed(signal)).find((row) => row.Name === Name && row.NodeID === NodeID);
     if (!row) return;
     if (row.Move?.ID === ID) continue;
-    throw new Error(`${Name} was not moved: ${row.LastMove?.Problem ?? "see the page Volumes"}`);
+    throw new Error(
+      withCause(`${Name} was not moved`, row.LastMove?.Problem ?? "see the page Volumes"),
+    );
   }
 }

@@ -9,12 +9,13 @@ import { isOperator, mayDeploy, send } from "../api.ts";
 import { backTo } from "../hooks.ts";
 import { isStuck, jobsOf, useJobs } from "../jobs.ts";
 import { Dialog } from "./basics.tsx";
+import { withCause } from "@/src/base/errors.ts";
 
 /** The page shows these kinds of jobs in more detail. */
 const DETAILED: readonly ListedJob["Kind"][] = ["deployment", "update", "rollback"];
 
 function effectOfCancel({ Cancel, ...job }: ListedJob): string {
-  if ("Refusal" in Cancel) return `continues: ${Cancel.Refusal}`;
+  if ("Refusal" in Cancel) return withCause("continues", Cancel.Refusal);
   return needsAdministrator(job) && !isOperator()
     ? "continues: only an administrator can cancel it"
     : `ends: ${Cancel.Effect}`;

@@ -167,9 +167,10 @@ function listen(hostname: string, port: number): Deno.TcpListener {
     const taken = error instanceof Deno.errors.AddrInUse;
     throw new FleetError(
       taken ? "conflict" : "unavailable",
-      `cannot serve the API on ${hostname}:${port}: ${
-        taken ? "the address is in use; choose another --tcp-addr" : messageOf(error)
-      }`,
+      withCause(
+        `cannot serve the API on ${hostname}:${port}`,
+        taken ? "the address is in use; choose another --tcp-addr" : error,
+      ),
       { cause: error },
     );
   }
@@ -236,9 +237,7 @@ function tlsSettings(files: TlsFiles): tls.TlsOptions {
   } catch (error) {
     throw new FleetError(
       "invalid",
-      `the API cannot be served with ${files.cert}, ${files.key} and ${files.ca}: ${
-        messageOf(error)
-      }`,
+      withCause(`the API cannot be served with ${files.cert}, ${files.key} and ${files.ca}`, error),
       { cause: error },
     );
   }

@@ -1,5 +1,5 @@
 import { fetchOutside, type OutsideRequest } from "../outgoing/fetch_outside.ts";
-import { FleetError, messageOf, withCause } from "../../base/errors.ts";
+import { causeSuffix, FleetError, messageOf, withCause } from "../../base/errors.ts";
 import { maybeJson } from "../../base/parse_json.ts";
 import { readText } from "../../base/read_text.ts";
 import type { ExternalSignRequest } from "../../core/pki/certificates.ts";
@@ -100,7 +100,7 @@ async function post(
     const answer = maybeJson(text) as Answer | undefined;
     if (response.status !== 200 || answer?.success !== true) {
       const reason = answer?.errors?.map(({ message }) => message).join(", ");
-      throw new Error(`it answers ${response.status}${reason ? `: ${reason}` : ""}`);
+      throw new Error(`it answers ${response.status}${causeSuffix(reason)}`);
     }
     const certificate = answer.result?.certificate;
     if (typeof certificate !== "string" || unpemAll("CERTIFICATE", certificate).length === 0) {

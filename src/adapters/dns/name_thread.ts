@@ -9,6 +9,7 @@ import {
   statsOf,
   type ToThread,
 } from "./thread_messages.ts";
+import { withCause } from "../../base/errors.ts";
 
 /**
  * A build has the thread's program in one file beside this code. The file is read now, because the
@@ -109,7 +110,9 @@ export class NameThread {
     this.#worker.onerror = (event) => {
       event.preventDefault();
       this.#stop();
-      const error = new Error(`the name server has ended, and starts again: ${event.message}`);
+      const error = new Error(
+        withCause("the name server has ended, and starts again", event.message),
+      );
       this.#options.logger.log("error", error.message);
       this.#listening?.reject(error);
     };

@@ -1,5 +1,5 @@
 /** One pull of the engine, with the login that its registry needs, and the error if it fails. */
-import { messageOf } from "../../base/errors.ts";
+import { messageOf, withCause } from "../../base/errors.ts";
 import { type PullProblem, pullProblem } from "../../model/images/pull_problem.ts";
 import { registryOf } from "../../model/images/registry_login.ts";
 import { type EngineApi, EngineError, engineFault, engineFind, jsonLines } from "./engine.ts";
@@ -17,7 +17,7 @@ export class PullError extends StartError {
   constructor(readonly problem: PullProblem, image: string, sentence: string, login?: string) {
     const meaning = meaningOf(problem, registryOf(image), login);
     // Begin with the same words as Docker's own message, because scripts search for them.
-    super(`No such image: ${image}: cannot pull it: ${meaning}${sentence}`, {
+    super(`No such image: ${image}; ${withCause(meaning, sentence)}`, {
       ...engineFault(sentence),
       Pull: true,
       ...(problem === "platform" ? { Variant: true } : {}),
@@ -31,16 +31,16 @@ function meaningOf(problem: PullProblem, registry: string, login: string | undef
     case "unauthorized":
       return `the registry refuses ${
         login ?? `to serve it without a login (fleet registry login ${registry})`
-      }: `;
+      }`;
     case "not-found":
-      return `the registry does not have it${login ? ` (asked with ${login})` : ""}: `;
+      return `the registry does not have it${login ? ` (asked with ${login})` : ""}`;
     case "unreachable":
-      return "the registry cannot be reached: ";
+      return "the registry cannot be reached";
     case "platform":
-      return "it has no variant for this machine: ";
+      return "it has no variant for this machine";
     case "never":
     case "other":
-      return "";
+      return "cannot pull it";
   }
 }
 

@@ -1,6 +1,6 @@
 import { abortable } from "../../base/abortable.ts";
 import { usualArchitecture } from "../../model/nodes/architecture.ts";
-import { messageOf } from "../../base/errors.ts";
+import { messageOf, withCause } from "../../base/errors.ts";
 import { Semaphore } from "../../base/semaphore.ts";
 import { isPinnedById } from "../../model/images/pinned_by_id.ts";
 import { taggedImage } from "../../model/images/tagged_image.ts";
@@ -172,7 +172,7 @@ export class Images {
     } catch (error) {
       if (!(error instanceof PullError)) throw error;
       const own = await this.#find(image, signal);
-      if (shared) error.message += `; the cluster's copy failed too: ${shared.failure}`;
+      if (shared) error.message += withCause("; the cluster's copy failed too", shared.failure);
       if (own) return await this.#checked(image, own);
       const standIn = await this.#standIn(image, pull);
       if (standIn === undefined) throw error;

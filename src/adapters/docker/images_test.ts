@@ -58,7 +58,7 @@ Deno.test("a tag is pulled even when present; a local image will do when the pul
     assert.equal(error.problem, "not-found");
     assert.match(
       error.message,
-      /^No such image: nowhere:1: cannot pull it: the registry does not have it: manifest for nowhere:1/,
+      /^No such image: nowhere:1; the registry does not have it[:;] manifest for nowhere:1/,
     );
     return true;
   });
@@ -177,11 +177,11 @@ Deno.test("a missing image is reported with the login that was used", async () =
   });
   await assert.rejects(
     images.ensure("nowhere:1", undefined, never),
-    /the registry does not have it \(asked with the cluster's login ann\): manifest/,
+    /the registry does not have it \(asked with the cluster's login ann\); manifest/,
   );
   await assert.rejects(
     images.ensure("nowhere:1", "bob's", never),
-    /does not have it \(asked with the login that came with the service\): manifest/,
+    /does not have it \(asked with the login that came with the service\); manifest/,
   );
 });
 
@@ -211,7 +211,7 @@ Deno.test("a failed pull of the cluster's copy is reported, also in the task's e
   });
   await assert.rejects(
     images.ensure(`app@${DIGEST}`, undefined, never),
-    /No such image: .*; the cluster's copy failed too: manifest for 127/,
+    /No such image: .*; the cluster's copy failed too; manifest for 127/,
   );
   assert.deepEqual(failed, [`app@${DIGEST}`]);
 });

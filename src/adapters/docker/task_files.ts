@@ -2,7 +2,7 @@ import { Buffer } from "node:buffer";
 import { partOf } from "../../model/project_files/packed_files.ts";
 import { statfs } from "node:fs";
 import { promisify } from "node:util";
-import { FleetError, messageOf } from "../../base/errors.ts";
+import { FleetError, messageOf, withCause } from "../../base/errors.ts";
 import type { Task } from "../../model/tasks/task.ts";
 import { expandPayload, type TemplateNode } from "../../model/tasks/task_template.ts";
 import type { MountedFile } from "./container_request.ts";
@@ -324,7 +324,10 @@ async function ensureMemoryFolder(folder: string): Promise<void> {
   if (failure === undefined && await isInMemory(folder)) return;
   throw new FleetError(
     "unavailable",
-    `secrets and configs need a tmpfs, but ${folder} is on a disk and none could be mounted there: ${failure}`,
+    withCause(
+      `secrets and configs need a tmpfs, but ${folder} is on a disk and none could be mounted there`,
+      failure,
+    ),
   );
 }
 

@@ -1,4 +1,4 @@
-import { FleetError, messageOf } from "../../base/errors.ts";
+import { FleetError, messageOf, withCause } from "../../base/errors.ts";
 import { formatDataKey, newDataKey, parseDataKey } from "../crypto/data_key.ts";
 import { RecordKeys } from "../crypto/record_keys.ts";
 import { syncDirectory } from "./replace_file.ts";
@@ -128,7 +128,9 @@ export function stateFiles(
             `no space left for ${path}: free some space; the file was not changed`,
             { cause: error },
           )
-          : new FleetError("unavailable", `cannot write ${path}: ${detail}`, { cause: error });
+          : new FleetError("unavailable", withCause(`cannot write ${path}`, detail), {
+            cause: error,
+          });
       }
     },
     remove(name) {

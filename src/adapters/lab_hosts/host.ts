@@ -1,4 +1,4 @@
-import { FleetError, messageOf } from "../../base/errors.ts";
+import { FleetError, messageOf, withCause } from "../../base/errors.ts";
 import { readLines } from "../../base/lines.ts";
 import { SERVICE_ENVIRONMENT, SERVICE_UMASK_TEXT } from "../../base/service_settings.ts";
 import { encodeHead } from "../../base/http/request.ts";
@@ -134,7 +134,7 @@ export class LabHost {
     await child.status;
     if (said !== "ready") {
       const why = await Deno.readTextFile(`${folder}/boot.log`).catch(messageOf);
-      throw new FleetError("internal", `${name} cannot be made: ${why.trim()}`);
+      throw new FleetError("internal", withCause(`${name} cannot be made`, why.trim()));
     }
   }
 
@@ -161,7 +161,10 @@ export class LabHost {
   async loadImage(archive: Uint8Array): Promise<void> {
     const { code, stderr } = await this.docker(["load", "--quiet"], { stdin: archive });
     if (code !== 0) {
-      throw new FleetError("internal", `${this.name}: cannot load the image: ${stderr.trim()}`);
+      throw new FleetError(
+        "internal",
+        withCause(`${this.name}: cannot load the image`, stderr.trim()),
+      );
     }
   }
 

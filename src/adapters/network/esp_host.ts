@@ -1,5 +1,5 @@
 import { createHmac } from "node:crypto";
-import { FleetError } from "../../base/errors.ts";
+import { FleetError, withCause } from "../../base/errors.ts";
 import type { DesiredNetwork } from "../../core/network/desired_network.ts";
 import { desiredEsp, parseAssociations, parsePolicies, planEsp } from "../../core/network/esp.ts";
 import type { NetworkKey } from "../../model/calls/session.ts";
@@ -74,9 +74,10 @@ async function probe(run: typeof runTool, signal: AbortSignal): Promise<string |
     ...["aead", "rfc4106(gcm(aes))", key, "128"],
   ], signal);
   if (!success) {
-    return `the kernel cannot encrypt: it has no ESP with AES-GCM (modprobe -a xfrm_user esp4 gcm): ${
-      stderr.trim().split("\n")[0]
-    }`;
+    return withCause(
+      "the kernel cannot encrypt, because it has no ESP with AES-GCM (modprobe -a xfrm_user esp4 gcm)",
+      stderr.trim().split("\n")[0],
+    );
   }
   await run(["ip", "xfrm", "state", "delete", ...PROBE], signal);
   return undefined;

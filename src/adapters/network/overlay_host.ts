@@ -1,4 +1,4 @@
-import { FleetError, kindOf, messageOf } from "../../base/errors.ts";
+import { FleetError, kindOf, messageOf, withCause } from "../../base/errors.ts";
 import type { IpvsService } from "../../core/network/balancing/ipvs.ts";
 import type { DesiredNetwork } from "../../core/network/desired_network.ts";
 import { TABLE } from "../../core/network/nftables/table.ts";
@@ -216,7 +216,9 @@ export class OverlayHost {
   /** Applies changes to the rules atomically. */
   async patchRuleset(script: string, signal: AbortSignal): Promise<void> {
     const { success, stderr } = await runTool(["nft", "-f", "-"], signal, script);
-    if (!success) throw new FleetError("internal", `nft refused the rules: ${stderr.trim()}`);
+    if (!success) {
+      throw new FleetError("internal", withCause("nft refused the rules", stderr.trim()));
+    }
   }
 
   /** Sets fleet's IPVS services to this list, without touching the services of other programs. */

@@ -1,6 +1,6 @@
 import { inRange } from "../../base/address_range.ts";
 import type { Clock } from "../../base/clock.ts";
-import { FleetError, messageOf } from "../../base/errors.ts";
+import { FleetError, messageOf, withCause } from "../../base/errors.ts";
 import type { OverlaySupport } from "../../model/nodes/node.ts";
 import type { EspHost } from "./esp_host.ts";
 import { interfaceOf, parseLinks, parseNeighbourhood, parseRoutes } from "./parse.ts";
@@ -119,7 +119,7 @@ export class OverlaySupportCheck {
     const unknown = /not supported|Unknown device type/.test(made.stderr);
     throw new FleetError(
       "unavailable",
-      unknown ? NO_VXLAN : `cannot create a VXLAN device: ${made.stderr.trim()}`,
+      unknown ? NO_VXLAN : withCause("cannot create a VXLAN device", made.stderr.trim()),
     );
   }
 

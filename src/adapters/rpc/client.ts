@@ -158,7 +158,7 @@ function serverIdentity(socket: tls.TLSSocket, address: string, options: Connect
   const fault = options.check(identity, pemOf(certificate.raw));
   if (fault !== undefined) {
     const suspect = isUntimely(certificate, options.clock.now()) ? "clock" : undefined;
-    throw new FleetError("unauthorized", `manager ${address} cannot be trusted: ${fault}`, {
+    throw new FleetError("unauthorized", withCause(`manager ${address} cannot be trusted`, fault), {
       facts: { suspect },
     });
   }
@@ -200,7 +200,9 @@ function dialError(address: string, error: Error & { code?: string }): FleetErro
     );
   }
   const why = REASONS[code] ?? error.message;
-  return new FleetError("unavailable", `cannot reach manager ${address}: ${why}`, { cause: error });
+  return new FleetError("unavailable", withCause(`cannot reach manager ${address}`, why), {
+    cause: error,
+  });
 }
 
 class RpcClient implements RpcCaller {

@@ -3,7 +3,13 @@
  * streams: the side that connected uses odd ids, the other side even ones.
  */
 import { type Clock, untilBeat } from "../../base/clock.ts";
-import { type ErrorKind, FleetError, type Suspect } from "../../base/errors.ts";
+import {
+  causeSuffix,
+  type ErrorKind,
+  FleetError,
+  type Suspect,
+  withCause,
+} from "../../base/errors.ts";
 import { parseJson } from "../../base/parse_json.ts";
 import type { Peer } from "../../model/calls/rpc.ts";
 import { appendFrame, FrameDecoder, FrameKind, type FrameSink, getU32, putU32 } from "./frame.ts";
@@ -218,14 +224,14 @@ export class Connection implements StreamHost, FrameSink, ChannelEvents {
 
   onClose(error: Error | undefined): void {
     this.#cancelLinger();
-    const how = error ? `: ${error.message}` : "";
+    const how = causeSuffix(error?.message);
     this.destroy(
       new FleetError("unavailable", `connection to ${this.#options.peerLabel} closed${how}`),
     );
   }
 
   #protocolError(fault: string): void {
-    this.close("invalid", `protocol error by ${this.#options.peerLabel}: ${fault}`);
+    this.close("invalid", withCause(`protocol error by ${this.#options.peerLabel}`, fault));
   }
 
   // --- frames in ---

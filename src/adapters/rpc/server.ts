@@ -261,7 +261,7 @@ class RpcServer implements RpcListener {
       clock: this.#clock,
     }).close(
       "forbidden",
-      `manager ${this.#address} refused the connection: ${reason}`,
+      withCause(`manager ${this.#address} refused the connection`, reason),
       mayBeClock ? "clock" : undefined,
     );
   }

@@ -1,4 +1,4 @@
-import { FleetError, messageOf } from "../../base/errors.ts";
+import { FleetError, messageOf, withCause } from "../../base/errors.ts";
 import { isNoSpace } from "../host/disk_reserve.ts";
 import { AFTER_DAMAGE } from "../../base/after_damage.ts";
 
@@ -12,7 +12,7 @@ export function untrusted(path: string, what: string, cause?: unknown): FleetErr
 }
 
 export function damaged(path: string, detail: string, cause?: unknown): FleetError {
-  return untrusted(path, `is damaged: ${detail}`, cause);
+  return untrusted(path, withCause("is damaged", detail), cause);
 }
 
 /**

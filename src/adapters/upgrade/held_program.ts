@@ -6,7 +6,7 @@ import { Buffer } from "node:buffer";
 import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { dirname, sep } from "node:path";
 import { gunzipSync, gzipSync } from "node:zlib";
-import { FleetError, messageOf } from "../../base/errors.ts";
+import { FleetError, messageOf, withCause } from "../../base/errors.ts";
 
 /** A bundle has all its other files once more in this one. */
 const ARCHIVE = "files.json.gz";
@@ -67,7 +67,7 @@ export class HeldBundle {
       this.#unpack();
     } catch (error) {
       const cause = `its program was replaced, and it cannot keep a copy (${messageOf(error)})`;
-      throw new FleetError("unavailable", `restart this node's agent: ${cause}`);
+      throw new FleetError("unavailable", withCause("restart this node's agent", cause));
     }
     this.#isUnpacked = true;
     return this.#spare;

@@ -1,5 +1,5 @@
 import { header } from "../../base/http/head.ts";
-import { FleetError, kindOf } from "../../base/errors.ts";
+import { FleetError, kindOf, withCause } from "../../base/errors.ts";
 import type { View } from "../../model/view.ts";
 import type { Backend } from "../backend.ts";
 import type { RequestHead } from "../front/request_head.ts";
@@ -97,9 +97,8 @@ async function clientOf(
     if (ABOUT_NODE.includes(path)) return { actor, person: nobody(name) };
     throw new FleetError(
       "unavailable",
-      `nobody can tell what ${name} may do: ${
-        (error as Error).message
-      }; this node's socket works without accounts`,
+      withCause(`nobody can tell what ${name} may do`, error) +
+        "; this node's socket works without accounts",
     );
   }
 }

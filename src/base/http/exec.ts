@@ -1,5 +1,5 @@
 import { close, type Duplex, writeAll } from "../duplex.ts";
-import { FleetError } from "../errors.ts";
+import { FleetError, withCause } from "../errors.ts";
 import { parseJson } from "../parse_json.ts";
 import { type HttpAnswer, readAnswer, textOf } from "./answer.ts";
 
@@ -159,7 +159,7 @@ async function typeInto(
 
 function refused(text: string): FleetError {
   const reason = field(text, "message") ?? text.trim();
-  return new FleetError("unavailable", `the engine refused the terminal: ${reason}`);
+  return new FleetError("unavailable", withCause("the engine refused the terminal", reason));
 }
 
 /** A text field of a JSON answer; undefined if the field is missing or the answer is not JSON. */

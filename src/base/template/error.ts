@@ -1,8 +1,8 @@
-import { FleetError } from "../errors.ts";
+import { FleetError, withCause } from "../errors.ts";
 
 export class TemplateError extends FleetError {
   /** @param mayQuote whether the message may repeat a part of the template */
   constructor(problem: string, readonly mayQuote = true) {
-    super("invalid", `bad template: ${problem}`);
+    super("invalid", withCause("bad template", problem));
   }
 }

@@ -1,5 +1,5 @@
 /** Creates and finds the cluster's networks, and rotates the keys of the encrypted ones. */
-import { FleetError } from "../../base/errors.ts";
+import { FleetError, withCause } from "../../base/errors.ts";
 import { checkName } from "../../model/names.ts";
 import {
   isEncrypted,
@@ -166,7 +166,10 @@ function checkEncryption(view: View, spec: NetworkSpec): void {
     if (problem === undefined || !(node.Status.State === "ready" || isAwaited(node))) continue;
     throw new FleetError(
       "invalid",
-      `network ${spec.Name}: --opt encrypted: node ${nodeName(node)}: ${problem}`,
+      withCause(
+        `network ${spec.Name} cannot have --opt encrypted on node ${nodeName(node)}`,
+        problem,
+      ),
     );
   }
 }

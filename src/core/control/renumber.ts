@@ -1,7 +1,7 @@
 /** Checks and stores the request for another subnet. The leader's loops do the rest. */
 import { inRange } from "../../base/address_range.ts";
 import { cidrText, parseCidr } from "../../base/cidr.ts";
-import { bad, FleetError } from "../../base/errors.ts";
+import { bad, FleetError, withCause } from "../../base/errors.ts";
 import { optionsOf } from "../../model/networks/endpoint_options.ts";
 import { routeInTheWay } from "../../model/networks/hidden_routes.ts";
 import { timeText } from "../../model/meta.ts";
@@ -61,7 +61,9 @@ export function renumberNetwork(
   const Subnet = Config[0].Subnet!;
   for (const task of tasks) {
     const obstacle = obstacleOf(tx, task);
-    if (obstacle) throw new FleetError("conflict", `network ${Name} stays as it is: ${obstacle}`);
+    if (obstacle) {
+      throw new FleetError("conflict", withCause(`network ${Name} stays as it is`, obstacle));
+    }
   }
   const stopped = idlePlaces(tx, network).map((taskId) => tx.get("task", taskId)!);
   for (const { ID } of stopped) tx.remove("task", ID);

@@ -18,6 +18,7 @@ import {
   FAULT_KINDS,
   type FaultRule,
 } from "../../base/fault_kinds.ts";
+import { causeSuffix } from "../../base/errors.ts";
 
 const REBOOT_MS = 15 * 60_000;
 const TITLES: Readonly<Record<EngineGone, string>> = {
@@ -52,7 +53,7 @@ function* ofNode(view: View, node: Node, known: Contacts, nowMs: number): Iterab
   if (engine) return yield { ...engine, ...(Severity && { Severity }) };
   if (State !== "ready") {
     const dated = certificateByClock(node, nowMs);
-    const now = Severity ? `drained, and ${State}` : Message ? `${State}: ${Message}` : State;
+    const now = Severity ? `drained, and ${State}` : State + causeSuffix(Message);
     const said = { ...lost, Sentence: now + dated };
     const WayOut = (dated && "check the managers' clocks (timedatectl); if they are right, ") +
       (ID === known.selfId ? log : wayBack(view, node, word, known.absenceOf(node)));
@@ -238,7 +239,7 @@ export function* faultsOf(node: Node): Iterable<Problem> {
       Severity: isError ? "error" : "warning",
       Title: title ?? "A machine reports a failure",
       Subject: nodeName(node),
-      Sentence: reason ? `${sentence}: ${reason}` : sentence,
+      Sentence: sentence + causeSuffix(reason),
       WayOut: wayOut,
       Page: `#/node/${node.ID}`,
     };

@@ -18,7 +18,7 @@ import { awaitedNodes, idleMachines, nodesOf } from "./absent_nodes.ts";
 import { changeStep } from "./change_step.ts";
 import { isEntrance } from "../../model/services/entrances.ts";
 import type { Action, NextStep } from "../../model/app_verdict.ts";
-import { withCrashes } from "../../model/tasks/task_restarts.ts";
+import { withCrashes, withoutTaskWord } from "../../model/tasks/task_restarts.ts";
 import { isTerminal } from "../../model/tasks/task_state.ts";
 import { isClosed, isPaused, modeOf, type Service } from "../../model/services/service.ts";
 import { projectSwitches } from "../data/jobs/stop_order.ts";
@@ -33,13 +33,13 @@ import { withCause } from "../../base/errors.ts";
 export const PENDING_MS = 5_000;
 const NAMED_REASONS = 3;
 
-const reasonOf = ({ Status }: Task): string => Status.Err || Status.Message || Status.State;
+const reasonOf = ({ Status }: Task): string =>
+  withoutTaskWord(Status.Err || Status.Message || Status.State);
 const reasonsOf = (tasks: readonly Task[]): string =>
   [...new Set(tasks.map(reasonOf))].sort().slice(0, NAMED_REASONS).join("; ");
 
-/** Docker's errors begin with `task:`, which tells a person nothing. */
 const failureText = (task: Task): string =>
-  reasonOf(task).replace(/^task: non-zero exit \((\d+)\)/, "its program ends with exit code $1");
+  reasonOf(task).replace(/^non-zero exit \((\d+)\)/, "its program ends with exit code $1");
 
 /** What a feature that deploys services knows about their earlier versions. */
 export interface WaysBack extends StoredFeature {
@@ -164,7 +164,8 @@ function pausedUpdate(survey: Survey): Problem {
     Kind: "update-paused",
     Title: task ? `The ${version} version fails` : "An update is unfinished",
     Sentence: [Message || State, task?.Status.Err].filter(Boolean).join(": "),
-    ...(task?.Status.Err && { Plain: `its ${version} version fails: ${failureText(task)}` }),
+    ...(task?.Status.Err &&
+      { Plain: withCause(`its ${version} version fails`, failureText(task)) }),
     Next: back ?? diagnoseStep(service),
     WayOut: `${back ? "roll back, or " : ""}update again${task ? " with a spec that works" : ""}`,
     Tasks: failed.length,
@@ -229,7 +230,7 @@ function failingHealthCheck(survey: Survey): Problem {
     Title: "Health check fails",
     ...nodesAwaitedByApp(survey),
     Sentence: `${countText(survey)}; ${reasonsOf(sick)}`,
-    Plain: `its health check fails: ${reasonsOf(sick)}`,
+    Plain: withCause("its health check fails", reasonsOf(sick)),
     Next: diagnoseStep(service),
     WayOut:
       `see why with "${diagnose}", and mend the app or its health check; if the app hangs: ${restart}`,
@@ -429,8 +430,10 @@ function waiting(
     : {
       Kind: "node-wait",
       Title: "Tasks wait for a machine",
-      Sentence: `${tasks.length} of its tasks fit no node: ${reasonsOf(tasks)}`,
-      Plain: awaited ? reasonsOf(tasks) : `no machine can run ${containers}: ${reasonsOf(tasks)}`,
+      Sentence: withCause(`${tasks.length} of its tasks fit no node`, reasonsOf(tasks)),
+      Plain: awaited
+        ? reasonsOf(tasks)
+        : withCause(`no machine can run ${containers}`, reasonsOf(tasks)),
       Cause: reasonsOf(tasks),
       Nodes: [...new Set([...awaitedNodes(tasks), ...usedNodes, ...idle])],
       WayOut: awaited ? `fleet diagnose ${shellWord(awaited)}` : wayToFit(tasks, idle),

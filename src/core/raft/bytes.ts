@@ -1,5 +1,5 @@
 import { AssertionError } from "../../base/assert.ts";
-import { FleetError } from "../../base/errors.ts";
+import { FleetError, withCause } from "../../base/errors.ts";
 
 /** The largest integer that can be encoded. JavaScript numbers are not exact above this value. */
 const MAX_VARINT = Number.MAX_SAFE_INTEGER;
@@ -144,6 +144,6 @@ export class ByteReader {
   }
 
   corrupt(why: string): FleetError {
-    return new FleetError("corrupt", `cannot decode a ${this.#what}: ${why}`);
+    return new FleetError("corrupt", withCause(`cannot decode a ${this.#what}`, why));
   }
 }

@@ -10,13 +10,14 @@ import { firstRunMs, hasLooped } from "../../model/tasks/clean_exits.ts";
 import { timeMs } from "../../model/meta.ts";
 import type { Task } from "../../model/tasks/task.ts";
 import { hasHealthCheck, poorHealth } from "../../model/tasks/task_health.ts";
-import { isUp } from "../../model/tasks/task_restarts.ts";
+import { isUp, withoutTaskWord } from "../../model/tasks/task_restarts.ts";
 import type { View } from "../../model/view.ts";
 import { readinessOf } from "../orchestrator/readiness.ts";
 import { type ServiceState, stateOf } from "../orchestrator/service_state.ts";
 import { closedEntrance } from "./entrances.ts";
 import { lostPorts, type Probed, servedPorts } from "./probed_ports.ts";
 import type { Ruling } from "./ruling.ts";
+import { causeSuffix } from "../../base/errors.ts";
 
 /** After a crash, a shorter run counts as a part of the crash loop. */
 const BRIEF_RUN_MS = 2_000;
@@ -108,25 +109,25 @@ function byCrashes({ readiness, run, nowMs, crashes = [] }: Case): Ruling | unde
     return {
       answer: "fails",
       state: "restarting",
-      why: withCause("keeps ending", crash.Status.Err),
+      why: withError("keeps ending", crash.Status.Err),
     };
   }
   if (crashes.every((one) => runsMs >= 2 * lengthMs(one))) return undefined;
-  const why = withCause("runs again after a crash", crash.Status.Err);
+  const why = withError("runs again after a crash", crash.Status.Err);
   return { answer: "fails", state: "unsteady", why };
 }
 
 const lengthMs = ({ RunningAt, Status }: Task): number =>
   RunningAt ? timeMs(Status.Timestamp) - timeMs(RunningAt) : 0;
 
-const withCause = (words: string, cause: string | undefined): string =>
-  cause ? `${words}: ${cause}` : words;
+const withError = (words: string, error = ""): string =>
+  words + causeSuffix(withoutTaskWord(error));
 
 /** Undefined if the tasks run and are healthy, or have done their work. */
 function byTasks(
   { service, readiness: { State: state, Reason }, probed }: Case,
 ): Ruling | undefined {
-  const notUp = `is not up yet: ${Reason ?? state}`;
+  const notUp = withError("is not up yet", Reason ?? state);
   switch (state) {
     case "running":
       return undefined;
@@ -146,11 +147,11 @@ function byTasks(
     case "unhealthy":
       return probed?.isUntouched ? undefined : { answer: "fails", state, why: "is unhealthy" };
     case "restarting":
-      return { answer: "fails", state, why: withCause("keeps ending", Reason) };
+      return { answer: "fails", state, why: withError("keeps ending", Reason) };
     case "blocked":
       return { answer: "fails", state, why: notUp, isDefinite: true };
     case "failed": {
-      const why = withCause("has ended, and its restart policy allows no other start", Reason);
+      const why = withError("has ended, and its restart policy allows no other start", Reason);
       return { answer: "fails", state, why, isDefinite: true };
     }
   }

@@ -1,6 +1,6 @@
 import * as oauth from "oauth4webapi";
 import { fetchOutside, type OutsideRequest } from "@/src/adapters/outgoing/fetch_outside.ts";
-import { FleetError, messageOf } from "@/src/base/errors.ts";
+import { FleetError, messageOf, withCause } from "@/src/base/errors.ts";
 import type { SignOn } from "@/src/model/access/sign_on.ts";
 
 /** Secrets that {@link OpenIdProvider.begin} creates for {@link OpenIdProvider.finish}. */
@@ -95,7 +95,7 @@ export class OpenIdProvider {
     } catch (error) {
       throw new FleetError(
         "unauthorized",
-        `${signOn.Name} did not confirm the login: ${reasonOf(error)}`,
+        withCause(`${signOn.Name} did not confirm the login`, reasonOf(error)),
         { cause: error },
       );
     }
@@ -120,9 +120,10 @@ export class OpenIdProvider {
     } catch (error) {
       throw new FleetError(
         "unavailable",
-        `${signOn.Name} does not answer as an OpenID Connect provider at ${signOn.Issuer}: ${
-          messageOf(error)
-        }`,
+        withCause(
+          `${signOn.Name} does not answer as an OpenID Connect provider at ${signOn.Issuer}`,
+          error,
+        ),
         { cause: error },
       );
     }

@@ -1,4 +1,5 @@
 import type { Repo, RepoTrouble } from "./repo.model.ts";
+import { withCause } from "@/src/base/errors.ts";
 
 /** The abbreviated form of a commit id. */
 export const shortCommit = (commit: string): string => commit.slice(0, 7);
@@ -20,7 +21,7 @@ export const waitingStacks = ({ Stacks, Commit }: Pick<Repo, "Stacks" | "Commit"
 export function stackState(repo: ListedRepo, name: string): string {
   const { Stacks, Commit = "", Problem } = repo;
   const stack = Stacks.find((one) => one.Name === name);
-  if (stack?.Problem !== undefined) return `failed: ${stack.Problem}`;
+  if (stack?.Problem !== undefined) return withCause("failed", stack.Problem);
   if (repo.Spec.Paused) return stack?.Commit ? `paused at ${shortCommit(stack.Commit)}` : "paused";
   if (waitingStacks(repo).some((one) => one === stack)) return "waits for your approval";
   if (stack?.Commit !== Commit) {

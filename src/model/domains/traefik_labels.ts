@@ -41,7 +41,7 @@ export function traefikDomains(serviceLabels: Labels, defaultPort = DEFAULT_PORT
     const why = kind === "http"
       ? "it has no rule"
       : "the proxy serves only HTTP, so publish a port";
-    remarks.add(`Traefik's router ${name} is not served: ${why}`);
+    remarks.add(withCause(`Traefik's router ${name} is not served`, why));
   }
   const domains = servedDomains(
     { "traefik.port": String(defaultPort), ...labels },

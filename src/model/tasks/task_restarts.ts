@@ -77,12 +77,15 @@ export function shownState(
 export const attemptsOf = ({ Attempts = 0, Status }: Task): number =>
   Attempts + (Status.Restarts?.Count ?? 0);
 
+/** Docker's errors begin with `task:`, which tells a person nothing. */
+export const withoutTaskWord = (error: string): string => error.replace(/(?<=^|[:;] )task: /g, "");
+
 /** A task's error, with the number of its restarts. */
 export function errorWithRestarts({ Err, Restarts }: TaskStatus): string | undefined {
   if (Err === DATA_MOVES) return undefined;
   if (!Restarts?.Count) return Err;
   const count = `${Restarts.Count} ${Restarts.Count === 1 ? "restart" : "restarts"}`;
-  const lastCrash = `last: ${Restarts.Err ?? "exit (0)"}`;
+  const lastCrash = `last: ${withoutTaskWord(Restarts.Err ?? "exit (0)")}`;
   return `${count}; ${Err ?? lastCrash}`;
 }
 

@@ -9,6 +9,7 @@ import { NAME_SOCKET_PORT } from "../../model/networks/network.ts";
 import { type NetworkProblem, portProblem } from "../../model/networks/network_problem.ts";
 import type { TakenLook } from "./taken_ports.ts";
 import { serverKey } from "../../core/network/port_spans.ts";
+import { causeSuffix } from "../../base/errors.ts";
 
 /**
  * A userspace relay for the published ports of one protocol. It handles the cases that the kernel
@@ -65,9 +66,9 @@ export function relayAll(
     const reason = failed
       ? `${server.count ? `port ${failed.published}: ` : ""}${reasonOf(failed)}`
       : `the agent relays at most ${MAX_RELAYED} ports; publish fewer`;
-    const what = `is not ${
-      server.count && fits ? "fully " : ""
-    }answered ${how} on this node: ${reason}`;
+    const what = `is not ${server.count && fits ? "fully " : ""}answered ${how} on this node${
+      causeSuffix(reason)
+    }`;
     found.set(serverKey(server), portProblem(server, server.name, what, kind));
   }
   return found;

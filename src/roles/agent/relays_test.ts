@@ -26,7 +26,7 @@ Deno.test("a range is one problem of the relay, and a long range takes no socket
   assert.deepEqual(relayed([60, 40], [10_000, 20_000]), {
     sockets: 40,
     problems: [
-      "port range 60-99/udp of service turn is not fully answered over IPv6 on this node: port 60: no",
+      "port range 60-99/udp of service turn is not fully answered over IPv6 on this node; port 60: no",
     ],
   });
 });

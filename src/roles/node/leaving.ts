@@ -1,4 +1,4 @@
-import { FleetError, messageOf } from "../../base/errors.ts";
+import { causeSuffix, FleetError, messageOf } from "../../base/errors.ts";
 import { type Logger, silentLogger } from "../../base/log.ts";
 import type { RpcDialer } from "../../model/calls/rpc.ts";
 import type { Task } from "../../model/tasks/task.ts";
@@ -23,7 +23,7 @@ export function refuseLeaveOutside(
     why.locked
       ? "Swarm is encrypted and locked. Please unlock it first or use `--force` to ignore this message."
       : why.error
-      ? `this node's manager does not run: ${why.error}; use \`--force\` to leave anyway`
+      ? `this node's manager does not run${causeSuffix(why.error)}; use \`--force\` to leave anyway`
       : "This node is not part of a swarm",
   );
 }

@@ -1,4 +1,4 @@
-import { FleetError, messageOf } from "../../base/errors.ts";
+import { causeSuffix, FleetError, messageOf } from "../../base/errors.ts";
 import { loadIdentity } from "./identity.ts";
 import type { StateFiles, Trust } from "./ports.ts";
 
@@ -11,7 +11,9 @@ type Stored = ReturnType<typeof loadIdentity>;
 export function notStarted(error: string): FleetError {
   return new FleetError(
     "unavailable",
-    `this node is part of a swarm and could not continue: ${error}. Fix that and restart the agent; ` +
+    `this node is part of a swarm and could not continue${
+      causeSuffix(error)
+    }. Fix that and restart the agent; ` +
       "or leave the swarm with `fleet leave --force`, which erases the data that this node has of the cluster",
   );
 }

@@ -100,7 +100,7 @@ fleet node ls`);
         async () => {
           const { list } = await doctor();
           const said = list.map(({ subject, text }) => `${subject}: ${text}`).join("\n");
-          return /lost: 1 of its tasks fit no node: .*disk=ssd/.test(said) &&
+          return /lost: 1 of its tasks fit no node[:;] .*disk=ssd/.test(said) &&
             /h[23]: (cannot reach manager h[23]|down)/.test(said) &&
             (/h3 -> h2: broken: no packet/.test(said) || /h[23]: down/.test(said));
         },

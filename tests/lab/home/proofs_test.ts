@@ -276,7 +276,7 @@ Deno.test("backups prove themselves", (t) =>
         "dd if=/dev/urandom of=/data/notes.db bs=4k seek=9 count=1 conv=notrunc",
       );
       for (const app of ["shop", "notes"]) await backUp(h1, app);
-      await assertProof(h1, "shop", 3, /PostgreSQL in db is damaged: .*invalid page/);
+      await assertProof(h1, "shop", 3, /PostgreSQL in db is damaged[:;] .*invalid page/);
       await assertProof(h1, "notes", 3, /notes.db in volume notes_data is damaged/);
       await untilNothingIsLeft([h1, h2, h3]);
     });

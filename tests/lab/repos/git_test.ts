@@ -71,9 +71,9 @@ Deno.test("stacks follow a Git repository", async (t) => {
         const state = await ls();
         assert.match(state, new RegExp(`web ${short} in step with ${short}`));
         assert.match(state, new RegExp(`built ${short} in step with ${short}`));
-        assert.match(state, new RegExp(`bad ${short} failed: .*imag`));
-        assert.match(state, new RegExp(`bind ${short} failed: .*outside the repository`));
-        assert.match(state, new RegExp(`spy ${short} failed: .*outside the repository`));
+        assert.match(state, new RegExp(`bad ${short} failed[:;] .*imag`));
+        assert.match(state, new RegExp(`bind ${short} failed[:;] .*outside the repository`));
+        assert.match(state, new RegExp(`spy ${short} failed[:;] .*outside the repository`));
         assert.equal(await versions(lab, "web_web"), "VERSION=1");
         assert.match(await lab.fleet("h1", "doctor", "--quiet"), /stack bad of repo home.*imag/);
         assert.match(await lab.fleet("h1", "audit"), new RegExp(`repo home at ${short}`));
@@ -201,10 +201,10 @@ Deno.test("stacks follow a Git repository", async (t) => {
         const state = await ls();
         await lab.fleet("h1", "repo", "rm", "hostile");
         await assert.rejects(Deno.stat(mark), Deno.errors.NotFound);
-        assert.match(state, /path \w+ failed: .*its image was not built/);
-        assert.match(state, /comma \w+ failed: .*build\.secrets/);
-        assert.match(state, /ports \w+ failed: .*more than 32768 ports/);
-        assert.match(state, /typo \w+ failed: hostile\/typo\/\.env:1: /);
+        assert.match(state, /path \w+ failed[:;] .*its image was not built/);
+        assert.match(state, /comma \w+ failed[:;] .*build\.secrets/);
+        assert.match(state, /ports \w+ failed[:;] .*more than 32768 ports/);
+        assert.match(state, /typo \w+ failed[:;] hostile\/typo\/\.env:1: /);
         assert.doesNotMatch(state, /hunter2/);
       });
 

@@ -88,7 +88,7 @@ Deno.test("fleet beside Docker Compose", async (t) => {
       const late = project("late", { web: { ...serving("late"), ports: ["8415:80"] } });
       const { code, stderr } = await attempt(`${late}; fleet up --wait-timeout 60`);
       assert.notEqual(code, 0);
-      assert.match(stderr, /late_web: failed: .*port 8415\/tcp .* is in use/);
+      assert.match(stderr, /late_web has failed[:;] .*port 8415\/tcp .* is in use/);
       await sh(`docker rm -f taker; ${late}; fleet up --wait-timeout 60`);
       await answers("curl -s http://127.0.0.1:8415/", "late");
     });

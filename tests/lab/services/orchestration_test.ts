@@ -78,7 +78,7 @@ Deno.test("images, placement, moves and jobs work on real engines", async (t) =>
       assert.match(stderr, /update paused due to failure or early termination of task/);
       await refused(lab, "app", /No such image: .*app:none.* not found/);
       await update(`${lab.host("h1").address}:5999/app:1`, "--detach");
-      await refused(lab, "app", /the registry cannot be reached: /);
+      await refused(lab, "app", /the registry cannot be reached[:;] /);
       const flags = [
         "service",
         "create",

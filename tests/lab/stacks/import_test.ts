@@ -80,7 +80,7 @@ Deno.test("fleet imports the services, networks and configs of a Docker Swarm", 
           "create service shop_web",
           "stack shop: 1 service of the above",
           "create secret shop_pw by hand, because a Swarm does not reveal its data: needed by shop_safe",
-          "left out: labels zone=b of node h2: no such node has joined yet",
+          "left out: labels zone=b of node h2, because no such node has joined yet",
         ]);
         assert.equal(await lab.fleet("h1", "service", "ls", "--quiet"), "");
       });

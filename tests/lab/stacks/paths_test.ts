@@ -162,7 +162,7 @@ Deno.test("the paths of a project", async (t) => {
       assert.match(await written(), /40000\nown$/);
       assert.match(
         await inWiki("printf two | tee app.yml >state.json; fleet compose restart"),
-        /state.json has moved to h2, and edits here do not arrive: it has changed there too/,
+        /state.json has moved to h2, and edits here do not arrive[:;] it has changed there too/,
       );
       assert.equal(await written(), "twoown");
       await inWiki(`printf end >app.yml; fleet stack move wiki h1; ${edit("7")}`);

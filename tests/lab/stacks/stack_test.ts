@@ -190,7 +190,7 @@ Deno.test("stacks are deployed, changed, rolled back and removed", async (t) => 
           );
           const { code, stderr } = await deploy("shop");
           assert.equal(code, 3, stderr);
-          assert.match(stderr, /shop_web: rolled back: /);
+          assert.match(stderr, /shop_web was rolled back[:;] /);
           assert.match(stderr, /\| no good/);
           await lab.converged("shop_web", 2);
           // No service needs the first config any more, but a version of the stack does.

@@ -76,7 +76,7 @@ Deno.test("crashes have their exit code, and a crash loop is one entry", async (
   crash(7, OOM, "started");
   crash(7, "task: non-zero exit (3)");
   cluster.report(task(), { State: "failed", Message: "started", Err: "task: non-zero exit (3)" });
-  const loop = "shop_web crashed 7 times on h1: non-zero exit (137): out of memory";
+  const loop = "shop_web crashed 7 times on h1; non-zero exit (137): out of memory";
   assert.deepEqual(await told(), [loop, "shop_web crashed on h1: non-zero exit (3)"]);
   assert.deepEqual(await told("shop_web", { words: "MEMORY h1" }), [loop]);
   const middle = { sinceMs: cluster.nowMs - 2_500, untilMs: cluster.nowMs - 2_400 };

@@ -44,7 +44,7 @@ Deno.test("a crash loop stays one task, and is a problem until the program runs 
   assert.doesNotMatch(problems(world), /tasks-fail/);
   assert.equal(
     errorWithRestarts(tasks(world)[0]!.Status),
-    "11 restarts; last: task: non-zero exit (1)",
+    "11 restarts; last: non-zero exit (1)",
   );
 });
 

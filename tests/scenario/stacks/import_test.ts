@@ -102,10 +102,10 @@ Deno.test("a refused stack leaves nothing of its own, and blocks no other", asyn
   const index = store.index;
   const dry = await run(["--dry-run"]);
   assert.deepEqual([dry.code, store.index], [1, index]);
-  assert.match(dry.err, /^[^\n]*would fail: stack blog: [^\n]*\n$/);
+  assert.match(dry.err, /^stack blog would fail; [^\n]*\n$/);
   const { code, err } = await run();
   assert.equal(code, 1);
-  assert.match(err, /failed: stack blog: /);
+  assert.match(err, /stack blog has failed; /);
   assert.deepEqual([names("service"), names("network")], [["lone", "shop_web"], ["blog_proxy"]]);
 });
 
@@ -120,7 +120,7 @@ Deno.test("a deployer imports only own stacks without access to hosts", async ()
     ],
   });
   const { err } = await run([], "deployer");
-  assert.match(err, /stack blog: deployer may only[^]*stack shop2: /);
+  assert.match(err, /stack blog has failed: deployer may only[^]*stack shop2 has failed; /);
   assert.deepEqual(names("service"), ["shop_web"]);
   assert.equal(store.get("version", "shop.1")?.Author, "deployer");
 });

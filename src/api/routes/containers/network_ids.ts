@@ -1,4 +1,4 @@
-import { FleetError } from "../../../base/errors.ts";
+import { FleetError, withCause } from "../../../base/errors.ts";
 import { NETWORK_LABEL, type ShownNetwork } from "../../../model/networks/network.ts";
 import { LAN_DRIVERS } from "../../../model/networks/node_networks.ts";
 import type { EngineFetch } from "../../engine_fetch.ts";
@@ -45,7 +45,10 @@ export class NetworkIds {
     const response = await this.#engine("/networks", { method: "GET", negotiated: true });
     if (!response.ok) {
       const reason = (await response.text()).trim();
-      throw new FleetError("unavailable", `the engine does not list its networks: ${reason}`);
+      throw new FleetError(
+        "unavailable",
+        withCause("the engine does not list its networks", reason),
+      );
     }
     const networks = await response.json() as ShownNetwork[];
     if (this.#known.size > MAX_REMEMBERED) this.#known.clear();

@@ -3,7 +3,7 @@
  * that a failover has left behind, so the engine would delete its only copy.
  */
 import type { Context, Hono } from "hono";
-import { FleetError } from "../../../base/errors.ts";
+import { FleetError, withCause } from "../../../base/errors.ts";
 import { callNode } from "../../../model/calls/call_node.ts";
 import { PRUNE_CALLS } from "../../../model/calls/prune_calls.ts";
 import { ANONYMOUS_LABEL } from "../../../model/stacks/compose_labels.ts";
@@ -43,7 +43,9 @@ async function volumesAt(c: Context, engine: EngineFetch, path: string): Promise
     Volumes?: EngineVolume[] | null;
     message?: string;
   };
-  if (!response.ok) throw new FleetError("unavailable", `the engine lists no volumes: ${message}`);
+  if (!response.ok) {
+    throw new FleetError("unavailable", withCause("the engine lists no volumes", message));
+  }
   return Volumes ?? [];
 }
 

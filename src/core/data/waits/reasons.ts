@@ -22,6 +22,7 @@ import type { Whereabouts } from "../location/whereabouts.ts";
 import { reservationOf, reservedMove } from "../jobs/reservation.ts";
 import { clockText, moveCommand, nameOfNode, nameOfPlace, risky } from "./phrases.ts";
 import { withWaysOut } from "./loss_advice.ts";
+import { causeSuffix } from "../../../base/errors.ts";
 
 /** Data on a node that cannot take a task. `refusal` is the scheduler's reason. */
 interface Blocked {
@@ -51,7 +52,7 @@ export function waitsForData(view: View, task: Task, blocked: Blocked, nowMs: nu
     // The commands for volumes cannot help, because they know only folders that a task has written.
     const advice =
       "to use another node that has the folder, name it in a placement constraint and run fleet up";
-    return plainWait(waiting, "data-no-room", `: ${refusal}; ${advice}`);
+    return plainWait(waiting, "data-no-room", `${causeSuffix(refusal)}; ${advice}`);
   }
   if (node.Status.State !== "ready") {
     const since = node.DownSince === undefined ? "" : ` since ${clockText(node.DownSince, nowMs)}`;
@@ -152,7 +153,7 @@ function refusedWait(waiting: Waiting, node: Node): Wait {
 
 /** Passes on the scheduler's reason, such as too little memory, and its command if it has one. */
 function noRoomWait(waiting: Waiting, node: Node): Wait {
-  const wait = plainWait(waiting, "data-no-room", `: ${waiting.blocked.refusal}`);
+  const wait = plainWait(waiting, "data-no-room", causeSuffix(waiting.blocked.refusal));
   const fit = fitOfTasks(waiting.view, [waiting.task], node);
   return !fit.fits && fit.command ? { ...wait, Command: fit.command } : wait;
 }

@@ -5,6 +5,7 @@ import type { Health } from "@/src/model/nodes/node_health.ts";
 import type { NetworkPath, OverlayPath } from "@/src/model/networks/overlay_path.ts";
 import { type Check, fine, isProblem } from "@/src/model/problem.ts";
 import { notice, trouble } from "./kinds.ts";
+import { withCause } from "@/src/base/errors.ts";
 
 export interface End extends Partial<Pick<Health, "Mtu" | "DataPath" | "Tunnel" | "Networks">> {
   readonly id: string;
@@ -194,9 +195,8 @@ export function datagramVerdict(
     notice(
       "network-path",
       arrow(pair),
-      `no datagram comes back: ${
-        small?.why ?? "no answer"
-      } (tested on another port than the data path's)`,
+      withCause("no datagram comes back", small?.why ?? "no answer") +
+        " (tested on another port than the data path's)",
       `check that the firewall allows UDP port ${pair.dataPort} between the nodes`,
     );
 }

@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { FleetError, messageOf } from "@/src/base/errors.ts";
+import { FleetError, messageOf, withCause } from "@/src/base/errors.ts";
 import { type ProxyFiles, proxyFiles, STRUCTURE } from "../core/haproxy_config.ts";
 import { requestsByService } from "../core/running.ts";
 import { SiteFilter } from "../core/site_filter.ts";
@@ -139,7 +139,10 @@ export class Haproxy {
       "invalid",
       isPlain
         ? `the proxy runs without your additions (${reason}): correct them with fleet domain set --config`
-        : `the proxy keeps its last good configuration, because it refuses the new one: ${reason}`,
+        : withCause(
+          "the proxy keeps its last good configuration, because it refuses the new one",
+          reason,
+        ),
     );
     if (this.#refused.size >= MAX_TASKS) this.#refused.clear();
     // Sites that the search has left out change the name, so the next pass searches on.
@@ -271,7 +274,7 @@ async function replaceCertificate(folder: string, id: string, pem: string): Prom
   if (/not referenced/.test(set)) return;
   const said = await ask(folder, `commit ssl cert ${file}`);
   if (/Success/.test(said)) return;
-  throw new FleetError("unavailable", `the proxy did not take a new certificate: ${said}`);
+  throw new FleetError("unavailable", withCause("the proxy did not take a new certificate", said));
 }
 
 interface Named extends ProxyFiles {

@@ -1,4 +1,4 @@
-import { FleetError } from "@/src/base/errors.ts";
+import { FleetError, withCause } from "@/src/base/errors.ts";
 import { Semaphore } from "@/src/base/semaphore.ts";
 import type { Backend } from "../core/haproxy_config.ts";
 import { serverCommands, structureIn } from "../core/running.ts";
@@ -52,6 +52,6 @@ async function send(folder: string, commands: readonly string[]): Promise<FleetE
 function serverRefusal(said: string): FleetError | undefined {
   const [, reason] = /^(.+)\n+No such server/m.exec(said) ?? [];
   return reason
-    ? new FleetError("unavailable", `the proxy did not take a task: ${reason}`)
+    ? new FleetError("unavailable", withCause("the proxy did not take a task", reason))
     : undefined;
 }

@@ -14,7 +14,7 @@ import { mayUseClear } from "@/src/model/networks/clear_paths.ts";
 import { type Node, nodeName } from "@/src/model/nodes/node.ts";
 import { isUp } from "@/src/model/tasks/task_restarts.ts";
 import { portsOf } from "./receiver_assignments.ts";
-import { withCause } from "@/src/base/errors.ts";
+import { causeSuffix, withCause } from "@/src/base/errors.ts";
 
 /** At most this many working domains are listed. */
 const MAX_NAMED = 50;
@@ -156,7 +156,7 @@ function* receiverProblems(view: View): Iterable<Problem> {
       Title: "Domains do not reach a machine's apps",
       Sentence: `the proxies of other nodes ${fate} ${
         names.join(", ")
-      }, because the container that decrypts their requests does not work: ${reason}`,
+      }, because the container that decrypts their requests does not work${causeSuffix(reason)}`,
       WayOut: "mend this on the node, which needs the image of fleet-proxy; its agent tries again",
       Page: `#/node/${node.ID}`,
     };

@@ -1,5 +1,5 @@
 import { isMachineIPv4 } from "@/src/base/cidr.ts";
-import { FleetError } from "@/src/base/errors.ts";
+import { FleetError, withCause } from "@/src/base/errors.ts";
 import type { Handlers } from "@/src/core/control/feature.ts";
 import { type Node, nodeName } from "@/src/model/nodes/node.ts";
 import type { View } from "@/src/model/view.ts";
@@ -82,9 +82,10 @@ export function checkSights(
   }
   if (sights.some(({ Problem }) => !Problem)) return;
   throw invalid(
-    `no node can hold ${address}: ${
-      sights.map(({ node, Problem }) => `${node}: ${Problem}`).join("; ")
-    }`,
+    withCause(
+      `no node can hold ${address}`,
+      sights.map(({ node, Problem }) => `${node}: ${Problem}`).join("; "),
+    ),
   );
 }
 

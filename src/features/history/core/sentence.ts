@@ -2,10 +2,12 @@ import { dataTitle } from "@/src/model/data/task_data.ts";
 import type { DeploymentResult, VersionCause } from "@/src/model/stacks/versions.ts";
 import type { News } from "../model/happening.ts";
 import { withShortDigest } from "@/src/model/images/image_digest.ts";
+import { causeSuffix } from "@/src/base/errors.ts";
+import { withoutTaskWord } from "@/src/model/tasks/task_restarts.ts";
 
 export function sentenceOf(news: News): string {
   const { Kind, Service, Node, Author, From, To, Count = 1 } = news;
-  const why = news.Reason ? `: ${news.Reason.replace(/^task: /, "")}` : "";
+  const why = causeSuffix(withoutTaskWord(news.Reason ?? ""));
   const where = `${Count > 1 ? ` ${Count} times` : ""}${Node ? ` on ${Node}` : ""}`;
   const by = Author ? ` by ${Author}` : "";
   const data = news.Data ? ` of ${news.Data}` : "";

@@ -6,7 +6,7 @@ import { checkHelper } from "../credential_helper.calls.ts";
 import { askWithLogins, lookupLogins } from "@/src/api/routes/services/lookup_logins.ts";
 import { type Route, route } from "@/src/api/routes/route.ts";
 import { looseBoolean } from "@/src/api/routes/query.ts";
-import { FleetError } from "@/src/base/errors.ts";
+import { FleetError, withCause } from "@/src/base/errors.ts";
 import { loginKey } from "@/src/model/images/registry_login.ts";
 import { registryNamed } from "../model/logins.ts";
 import { checkImages } from "../core/rights.ts";
@@ -88,6 +88,6 @@ async function checkLogin(
   if (response.ok) return;
   throw new FleetError(
     "invalid",
-    `the login ${username} for ${server} failed, and was not stored: ${message}`,
+    withCause(`the login ${username} for ${server} failed, and was not stored`, message),
   );
 }

@@ -1,5 +1,5 @@
 import { createHash } from "node:crypto";
-import { FleetError } from "@/src/base/errors.ts";
+import { FleetError, withCause } from "@/src/base/errors.ts";
 import { dataKey, decrypted, type Plain } from "./sops/cipher.ts";
 import { sealedIni, sealedVariables } from "./sops/flat_files.ts";
 import {
@@ -44,7 +44,7 @@ export async function withoutSops(
   } catch (cause) {
     // The messages of libraries can quote the file.
     const reason = cause instanceof FleetError ? cause.message : `it is damaged: ${RESTORE}`;
-    throw new FleetError("invalid", `${name} cannot be decrypted: ${reason}`, { cause });
+    throw new FleetError("invalid", withCause(`${name} cannot be decrypted`, reason), { cause });
   }
 }
 

@@ -56,7 +56,7 @@ Deno.test("a sops file with removed, added, repeated or replaced entries is refu
   ];
   for (const [name, from, to] of changes) {
     const changed = sopsText(name).replace(from, to);
-    await assert.rejects(read(name, changed), /cannot be decrypted: /, `${name}: ${from} ${to}`);
+    await assert.rejects(read(name, changed), /cannot be decrypted[:;] /, `${name}: ${from} ${to}`);
   }
 });
 

@@ -7,7 +7,8 @@ import { isStopped } from "@/src/model/services/stopped.ts";
 import { type Check, fine } from "@/src/model/problem.ts";
 import { workingScaling } from "@/src/model/services/scaling.ts";
 import { awaitedNodes } from "@/src/core/problems/absent_nodes.ts";
-import { isUp } from "@/src/model/tasks/task_restarts.ts";
+import { isUp, withoutTaskWord } from "@/src/model/tasks/task_restarts.ts";
+import { causeSuffix } from "@/src/base/errors.ts";
 
 /** `running` is not listed: if a run hangs, the next run is skipped. */
 const BAD_RUNS: Readonly<Record<string, string>> = {
@@ -62,7 +63,7 @@ function ofRuns(view: View, nowMs: number): Check[] {
       Severity: "warning",
       Subject: name,
       Title: `A scheduled run ${what}`,
-      Sentence: `its last run ${what}: ${last.Err} (${ago} ago)`,
+      Sentence: `its last run ${what}${causeSuffix(withoutTaskWord(last.Err ?? ""))} (${ago} ago)`,
       WayOut: `fleet service ps ${shellWord(name)}`,
       Page: `#/service/${ID}`,
       Nodes: awaitedNodes(view.tasksOfService(ID)),

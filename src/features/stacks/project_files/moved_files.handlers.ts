@@ -6,7 +6,7 @@
 import { mayMountHosts } from "@/src/core/access/service_change.ts";
 import { nodeLink } from "@/src/api/node_answer.ts";
 import type { RouteParts } from "@/src/api/routes/parts.ts";
-import { messageOf } from "@/src/base/errors.ts";
+import { messageOf, withCause } from "@/src/base/errors.ts";
 import { placeOfSlot } from "@/src/core/data/location/places.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { reservationOf } from "@/src/core/data/jobs/reservation.ts";
@@ -65,7 +65,10 @@ export async function sendMovedFiles(
     const failure = path.obstacle ?? await trySendEdit(nodeLink(own), path, from, signal);
     if (!failure) continue;
     warnings.push(
-      `${path.relative} has moved to ${path.nodeName}, and edits here do not arrive: ${failure}`,
+      withCause(
+        `${path.relative} has moved to ${path.nodeName}, and edits here do not arrive`,
+        failure,
+      ),
     );
   }
   return warnings;

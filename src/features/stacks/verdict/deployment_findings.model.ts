@@ -6,14 +6,14 @@ import type { Change, View } from "@/src/model/view.ts";
 import type { Finding } from "../records/model/finding.ts";
 import { currentDeployment } from "../versions/model/stack_lookups.ts";
 import type { Deployment, Progress } from "../records/model/stack.ts";
-
-/** Docker's errors begin with `task:`, which tells a person nothing. */
-const withoutTaskWord = (error: string): string => error.replace(/^task: /, "");
+import { withCause } from "@/src/base/errors.ts";
+import { withoutTaskWord } from "@/src/model/tasks/task_restarts.ts";
 
 /** A failed service's reason, with the error of its task. */
 export function causeOf({ Reason = "", Trouble }: Progress): string {
-  if (!Trouble || Reason.includes(Trouble.Err)) return withoutTaskWord(Reason);
-  return `${withoutTaskWord(Reason)}, with the error "${withoutTaskWord(Trouble.Err)}"`;
+  const reason = withoutTaskWord(Reason);
+  const error = withoutTaskWord(Trouble?.Err ?? "");
+  return reason.includes(error) ? reason : `${reason}, with the error "${error}"`;
 }
 
 /**
@@ -24,7 +24,7 @@ export function findingIn(progress: Progress): Finding | undefined {
   const { Name: Service, State, Reason, Finding } = progress;
   if (Reason === undefined) return Finding && { Service, ...Finding };
   const what = State === "rolled-back" ? "was rolled back" : "does not work";
-  return { Service, Result: "failed", Why: `${what}: ${causeOf(progress)}` };
+  return { Service, Result: "failed", Why: withCause(what, causeOf(progress)) };
 }
 
 export const findingsOf = (deployment: Deployment | undefined): Finding[] =>

@@ -16,6 +16,7 @@ import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { dataTitle } from "@/src/model/data/task_data.ts";
 import { serviceOfSlot } from "@/src/core/data/location/task_data.ts";
 import { dataParts } from "../../records/model/project_parts.ts";
+import { causeSuffix } from "@/src/base/errors.ts";
 
 /** A stack whose data comes from a backup of another version than the one that it `runs`. */
 export interface Mismatch {
@@ -89,9 +90,9 @@ export function withWholeStacks(
     Lost: [
       ...plan.Lost,
       ...withNewerData.map((stack) =>
-        `${
-          mismatchText(stack)
-        }, so it waits: ${stack.obstacle}; fleet volume restore brings only the data`
+        `${mismatchText(stack)}, so it waits${
+          causeSuffix(stack.obstacle)
+        }; fleet volume restore brings only the data`
       ),
     ],
     Notes: [

@@ -5,7 +5,7 @@
  */
 import type { Backend } from "@/src/api/backend.ts";
 import { nodeLink } from "@/src/api/node_answer.ts";
-import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
+import { FleetError, kindOf, messageOf, withCause } from "@/src/base/errors.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
 import {
   checkNewPassword,
@@ -151,9 +151,7 @@ async function openWithKey(
   } catch (error) {
     // A repository that can only be read still serves restores. This throws if it cannot be read.
     await openRepository(opening, ask);
-    const warning = `the cluster's state is not saved until a key can be added: ${
-      messageOf(error)
-    }`;
+    const warning = withCause("the cluster's state is not saved until a key can be added", error);
     return { warnings: [warning] };
   }
 }

@@ -1,7 +1,7 @@
 /** Gets what a stack's restore needs besides the data: the backup's record, and its images. */
 import { clusterImage } from "@/src/model/images/cluster_image.ts";
 import { withoutDigest } from "@/src/model/images/image_digest.ts";
-import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
+import { FleetError, kindOf, messageOf, withCause } from "@/src/base/errors.ts";
 import type { ServiceSpec } from "@/src/model/services/service_spec.ts";
 import { findFormerState, recordOfFormerState } from "../core/former_states.ts";
 import { movedRecord } from "../core/moved_record.ts";
@@ -67,9 +67,10 @@ export async function bringImages(run: JobRun, job: StackJob, record: StackRecor
       if (!clusterImage(saved.Reference)) continue;
       throw new FleetError(
         kindOf(error),
-        `${problem}, so nothing was changed; fleet volume restore brings back only the data: ${
-          messageOf(error)
-        }`,
+        withCause(
+          `${problem}, so nothing was changed; fleet volume restore brings back only the data`,
+          error,
+        ),
       );
     }
   }
@@ -109,7 +110,10 @@ async function pullImage(run: JobRun, spec: ServiceSpec): Promise<void> {
     const cause = messageOf(error);
     throw new FleetError(
       kindOf(error),
-      `${spec.Name} cannot get its image of then, so nothing was changed; to restore without it, run fleet down first: ${cause}`,
+      withCause(
+        `${spec.Name} cannot get its image of then, so nothing was changed; to restore without it, run fleet down first`,
+        cause,
+      ),
     );
   }
 }

@@ -6,6 +6,7 @@ import { lossText } from "@/src/features/backups/records/model/losses.ts";
 import type { StackBackup } from "@/src/features/backups/records/model/stack_backup.ts";
 import { dataTitle, isFolder, overlaps } from "@/src/model/data/task_data.ts";
 import type { ServerReport, Survey } from "../proof_calls.model.ts";
+import { withCause } from "@/src/base/errors.ts";
 
 /** Why a backup is not proven. */
 export interface Objection {
@@ -57,7 +58,7 @@ export function objectionToFiles(restored: readonly NamedSurvey[]): Objection | 
     const damaged = survey.sqliteFiles.find(({ state }) => state === "damaged");
     if (damaged) {
       return failed(
-        `the SQLite file ${fileTitle(survey, damaged.path)} is damaged: ${damaged.why}`,
+        withCause(`the SQLite file ${fileTitle(survey, damaged.path)} is damaged`, damaged.why),
       );
     }
     const dump = survey.dumps.find(({ isEmpty }) => isEmpty);
@@ -73,7 +74,9 @@ export function objectionToServers(
 ): Objection | undefined {
   const server = servers.find((server) => server.state === state);
   if (!server) return undefined;
-  const what = state === "damaged" ? `is damaged: ${server.why}` : "does not open its files";
+  const what = state === "damaged"
+    ? withCause("is damaged", server.why)
+    : "does not open its files";
   return failed(`${server.kind} in ${server.service} ${what}`);
 }
 

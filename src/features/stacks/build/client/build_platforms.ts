@@ -1,5 +1,5 @@
 /** Decides for which platforms, such as `linux/arm64`, a service's image is built. */
-import { FleetError } from "@/src/base/errors.ts";
+import { causeSuffix, FleetError, withCause } from "@/src/base/errors.ts";
 import { usualArchitecture } from "@/src/model/nodes/architecture.ts";
 import { usesContainerd } from "@/src/model/images/image_store.ts";
 import type { ApiNode } from "@/src/client/api_types.ts";
@@ -30,12 +30,14 @@ export async function platformsToBuild(
   const used = wanted.filter((platform) => nodes.some((node) => hasPlatform(node, platform)));
   const reason = `${obstacle.lack} for several platforms`;
   if (used.length === 1) {
-    warn(`service ${service} is built only for ${used[0]}, which the nodes have: ${reason}`);
+    warn(
+      withCause(`service ${service} is built only for ${used[0]}, which the nodes have`, reason),
+    );
     return used;
   }
   throw new FleetError(
     "invalid",
-    `service ${service} cannot be built for ${wanted.join(" and ")}: ${reason}; ` +
+    `service ${service} cannot be built for ${wanted.join(" and ")}${causeSuffix(reason)}; ` +
       `${obstacle.fix}, or name one platform`,
   );
 }

@@ -98,9 +98,10 @@ export async function pushByEngine(
     if (failure) {
       throw new FleetError(
         "unavailable",
-        `${name}:${withoutBuildTag(tag)} was not stored: ${
-          isToCluster ? withReason(failure) : failure
-        }`,
+        withCause(
+          `${name}:${withoutBuildTag(tag)} was not stored`,
+          isToCluster ? withReason(failure) : failure,
+        ),
       );
     }
     digest ??= /: digest: (sha256:\w+)/.exec(line.status ?? "")?.[1];

@@ -25,6 +25,7 @@ import {
   type Start,
 } from "./start_limits.ts";
 import type { Moment } from "./moment.ts";
+import { withCause } from "@/src/base/errors.ts";
 
 /**
  * A start is done when the service has reached its goal and meets the `needs` of its dependents.
@@ -88,7 +89,9 @@ function goalVerdict(start: Start): Verdict {
   const { StartedAt, Message } = service.UpdateStatus ?? {};
   // The goal `stable` also needs the end of a rolling update that this operation has begun.
   const isOwnRollout = Goal === "stable" && wasChangedByOperation && timeMs(StartedAt) >= sinceMs;
-  if (isOwnRollout && isPaused(service)) return failure(start, `has not restarted: ${Message}`);
+  if (isOwnRollout && isPaused(service)) {
+    return failure(start, withCause("has not restarted", Message));
+  }
   if (!countsAsUp(start)) {
     return isHopeless(start) ? failure(start) : verdict("waiting", readiness.Reason);
   }

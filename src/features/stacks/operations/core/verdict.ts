@@ -21,7 +21,7 @@ import type { Task } from "@/src/model/tasks/task.ts";
 import { isTerminal } from "@/src/model/tasks/task_state.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Verdict } from "../operation.model.ts";
-import { withCause } from "@/src/base/errors.ts";
+import { causeSuffix, withCause } from "@/src/base/errors.ts";
 
 const WORST_FIRST = ["failed", "unmet", "waiting"] as const;
 
@@ -212,5 +212,5 @@ function containerCreated(view: View, service: Service, task: Task): Verdict {
   if (!task.CreateOnly || Status.ContainerStatus?.ContainerID) return verdict("met");
   if (!Status.Err) return verdict(isTerminal(Status.State) ? "met" : "waiting");
   const { name } = describeReplica(view, service, { State: "blocked", Task: task.ID });
-  return verdict("failed", `${name} cannot be created: ${Status.Err}`);
+  return verdict("failed", `${name} cannot be created${causeSuffix(Status.Err)}`);
 }

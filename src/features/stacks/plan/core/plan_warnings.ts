@@ -19,6 +19,7 @@ import { olderCopies } from "../../project_files/core/rollback_copies.ts";
 import { undoneChanges } from "../../versions/core/undone_changes.ts";
 import type { Version } from "../../records/model/stack.ts";
 import type { PlannedFile } from "../../writes/core/writes.ts";
+import { withCause } from "@/src/base/errors.ts";
 
 /** What the check has found before it lists the warnings. */
 interface Remarks {
@@ -141,7 +142,9 @@ function notRestored(
     const reason = Kind === "config"
       ? "it is external, or its old data was removed"
       : "deploy the old value if the services need it";
-    warnings.push(`${Kind} ${Name} has changed since ${version}, and stays as it is: ${reason}`);
+    warnings.push(
+      withCause(`${Kind} ${Name} has changed since ${version}, and stays as it is`, reason),
+    );
   }
   for (const { Name, Image } of Parts.Services) {
     // An image with a digest, as in `nginx:1@sha256:…`, is restored exactly.

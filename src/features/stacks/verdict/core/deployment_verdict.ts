@@ -12,6 +12,7 @@ import { awaitsLostNode, MAX_OUTAGE_MS, RETURN_MS } from "../outages.model.ts";
 import { type Assessment, assessService } from "./assess_service.ts";
 import { RECOVERED_MS } from "./service_crashes.ts";
 import { hopelessLoops } from "./crash_loops.ts";
+import { causeSuffix } from "@/src/base/errors.ts";
 
 /** For this long after the verdict, a crash or a recovery still changes it. */
 const WATCH_MS = 300_000;
@@ -174,7 +175,7 @@ function afterTimeout(deployment: Deployment, assessment: Assessment, nowMs: num
   // Until the goal is met, only the services that miss it are to blame.
   if (progress.State === "ready" && !deployment.ReachedAt) return progress;
   const timeout = `did not converge within ${Math.round(deployment.TimeoutMs / 1000)} s`;
-  return { ...progress, State: "failed", Reason: sickness ? `${timeout}: ${sickness}` : timeout };
+  return { ...progress, State: "failed", Reason: timeout + causeSuffix(sickness) };
 }
 
 /** Begins the watch, unless it has begun. */

@@ -4,11 +4,12 @@
  */
 import { timeMs } from "@/src/model/meta.ts";
 import { isEvicted, type Task, waitOf } from "@/src/model/tasks/task.ts";
-import { withCrashes } from "@/src/model/tasks/task_restarts.ts";
+import { withCrashes, withoutTaskWord } from "@/src/model/tasks/task_restarts.ts";
 import type { View } from "@/src/model/view.ts";
 import type { Deployment, Progress } from "../../records/model/stack.ts";
 import { reasonOf } from "./deployment_verdict.ts";
 import { MAX_SENTENCE_CHARS } from "../../versions/core/keep_version.ts";
+import { withCause } from "@/src/base/errors.ts";
 
 /** The deployment, with a plain reason in place of each advice about lost data. */
 export function withoutDataAdvice(view: View, deployment: Deployment): Deployment {
@@ -34,7 +35,11 @@ function reworded(view: View, progress: Progress): Progress {
   const ended = lastEnded(newTasks);
   if (!ended) return { ...rest, Reason: loss };
   const Err = (ended.Status.Err ?? "task: exit (0)").slice(0, MAX_SENTENCE_CHARS);
-  return { ...rest, Reason: `${loss} and ended: ${Err}`, Trouble: { Task: ended.ID, Err } };
+  return {
+    ...rest,
+    Reason: withCause(`${loss} and ended`, withoutTaskWord(Err)),
+    Trouble: { Task: ended.ID, Err },
+  };
 }
 
 /** What has happened to the data, if one of the tasks waits for it. */

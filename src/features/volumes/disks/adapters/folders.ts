@@ -2,7 +2,7 @@
  * Examines, creates, measures and deletes the folders that hold people's data. Long work
  * runs in programs such as `rm` and `du`, so that it does not block the agent.
  */
-import { FleetError } from "@/src/base/errors.ts";
+import { FleetError, withCause } from "@/src/base/errors.ts";
 import { isRamDisk, mountOf, readMounts, resolvePath, withMountTimeout } from "./mounts.ts";
 import { silentMounts } from "./silent_mounts.ts";
 import { isWorkName, WORK_PATTERNS } from "./work_folder_names.ts";
@@ -97,7 +97,7 @@ function checkDeleted(path: string, { success, stderr }: Deno.CommandOutput): vo
   if (success) return;
   // People with the role viewer can read this reason, so it leaves out the file's name.
   const reason = new TextDecoder().decode(stderr).split("\n")[0]!.split(": ").at(-1);
-  throw new FleetError("unavailable", `${path} could not be deleted: ${reason}`);
+  throw new FleetError("unavailable", withCause(`${path} could not be deleted`, reason));
 }
 
 /**

@@ -1,5 +1,5 @@
 /** Reads and sets the owner, mode, time and attributes of a file or folder through its descriptor. */
-import { FleetError } from "@/src/base/errors.ts";
+import { FleetError, withCause } from "@/src/base/errors.ts";
 import { type BytePath, textPath } from "./byte_paths.ts";
 import { type Status, statusIn } from "./file_status.ts";
 import { cText, ERRNO, errorText, libc, scratch, SCRATCH_BYTES, scratchText } from "./libc.ts";
@@ -142,6 +142,6 @@ export class OpenEntry {
 
   protected failure(reason: string, name: BytePath = ""): FleetError {
     const path = textPath(`${this.path}/${name}`);
-    return new FleetError("unavailable", `${path} cannot be replaced: ${reason.trim()}`);
+    return new FleetError("unavailable", withCause(`${path} cannot be replaced`, reason.trim()));
   }
 }

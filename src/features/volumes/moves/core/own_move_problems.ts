@@ -2,7 +2,7 @@
  * The problems of apps that do not run where they should: they are away from their home, the
  * leader cannot move them for a drain or a return, or a service has not followed the rest.
  */
-import { withCause } from "@/src/base/errors.ts";
+import { causeSuffix, withCause } from "@/src/base/errors.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
 import {
   type AwayFromHome,
@@ -25,6 +25,7 @@ import { stacksThatMayMove, type StuckMove, stuckMoveOf } from "@/src/model/stac
 import type { View } from "@/src/model/view.ts";
 import { recentFailovers } from "../../standby/core/failover_problems.ts";
 import { isGivenUp } from "./stuck_moves.ts";
+import { withoutTaskWord } from "@/src/model/tasks/task_restarts.ts";
 
 export function* ownMoveProblems(view: View, nowMs: number): Iterable<Problem> {
   const failovers = recentFailovers(view, nowMs);
@@ -68,7 +69,7 @@ function* leftBehind(view: View, task: Task): Iterable<Problem> {
     Severity: "warning",
     Title: "A service has not moved with its app",
     Sentence: `${service} still runs on ${oldNode}, because it did not start on ${nodeName(node)}` +
-      (lastTry ? `: ${lastTry.Status.Err}` : ""),
+      causeSuffix(withoutTaskWord(lastTry?.Status.Err ?? "")),
     WayOut: `to try again: ${moveCommand(app, nodeName(node))}`,
     Actions: [moveAction("Try again…", app, node.ID)],
   };

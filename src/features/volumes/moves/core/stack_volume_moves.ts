@@ -1,5 +1,5 @@
 /** Starts the move of a stack's volumes and folders: one job, with a source for each node. */
-import { FleetError, messageOf } from "@/src/base/errors.ts";
+import { FleetError, messageOf, withCause } from "@/src/base/errors.ts";
 import { type MoveContext, storeMove } from "./move_ends.ts";
 import { companions } from "@/src/core/data/failover/companions.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
@@ -75,7 +75,7 @@ export function startVolumeMoves(
     // Companions are refused for the same reason, which is told once.
     if (refusal === undefined || refusals.has(refusal)) continue;
     refusals.add(refusal);
-    problems.push(`${dataTitle(name)} cannot move: ${refusal}`);
+    problems.push(withCause(`${dataTitle(name)} cannot move`, refusal));
   }
   // A person who asks for a move that the leader has begun takes it over, so its `Cause` goes.
   if (request.running?.Cause) {

@@ -2,7 +2,7 @@
  * Before a move of data stops its tasks, the target node pulls their images. The tasks can then
  * start there as soon as the data has arrived, and a missing image fails the move while they run.
  */
-import { FleetError, kindOf, messageOf } from "@/src/base/errors.ts";
+import { FleetError, kindOf, messageOf, withCause } from "@/src/base/errors.ts";
 import { nameOfNode } from "@/src/core/data/waits/phrases.ts";
 import { settingsOf } from "@/src/model/containers/container_settings.ts";
 import { dataNames } from "@/src/model/data/task_data.ts";
@@ -75,6 +75,9 @@ function missingImage(node: string, task: Task, error: unknown): FleetError {
   const reason = messageOf(error);
   return new FleetError(
     kindOf(error),
-    `${node} cannot get the image of ${service}; bring it there, or stop the service first: ${reason}`,
+    withCause(
+      `${node} cannot get the image of ${service}; bring it there, or stop the service first`,
+      reason,
+    ),
   );
 }

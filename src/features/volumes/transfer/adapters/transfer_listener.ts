@@ -3,7 +3,7 @@
  * The port also serves the node's work as a witness.
  */
 import { close, type Duplex, writeAll } from "@/src/base/duplex.ts";
-import { FleetError, messageOf } from "@/src/base/errors.ts";
+import { causeSuffix, FleetError, messageOf } from "@/src/base/errors.ts";
 import type { Logger } from "@/src/base/log.ts";
 import { VOLUME_PORT } from "@/src/model/nodes/node_ports.ts";
 import { createWebCertificate } from "@/src/adapters/crypto/web_certificate.ts";
@@ -215,6 +215,8 @@ export function unreachableError(address: string, port: number, cause: unknown):
   const reason = messageOf(cause);
   return new FleetError(
     "unavailable",
-    `no connection to ${address}, TCP port ${port}: ${reason}; open this port between the nodes`,
+    `no connection to ${address}, TCP port ${port}${
+      causeSuffix(reason)
+    }; open this port between the nodes`,
   );
 }

@@ -1,5 +1,5 @@
 /** Turns a failed call of the C library into the error of a patch. */
-import { FleetError } from "@/src/base/errors.ts";
+import { FleetError, withCause } from "@/src/base/errors.ts";
 import { type BytePath, textPath } from "../../../disks/adapters/byte_paths.ts";
 import { ERRNO, errorText } from "../../../disks/adapters/libc.ts";
 
@@ -14,7 +14,7 @@ export function check(result: number, path: BytePath, allowed: readonly number[]
   if (allowed.includes(code)) return false;
   const reason = errorText(code);
   const lacksRoom = code === ERRNO.ENOSPC || code === ERRNO.EDQUOT;
-  throw new FleetError("unavailable", `${textPath(path)} cannot be copied: ${reason}`, {
+  throw new FleetError("unavailable", withCause(`${textPath(path)} cannot be copied`, reason), {
     facts: { lacksRoom },
   });
 }

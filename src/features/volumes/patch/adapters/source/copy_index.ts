@@ -4,7 +4,7 @@
  * again.
  */
 import { DatabaseSync, type SQLInputValue, type StatementSync } from "node:sqlite";
-import { FleetError, messageOf } from "@/src/base/errors.ts";
+import { FleetError, messageOf, withCause } from "@/src/base/errors.ts";
 import { type BytePath, isWithin } from "../../../disks/adapters/byte_paths.ts";
 import { blocksIn, bytesOfHashes, hashesOfBytes } from "../files/blocks.ts";
 import type { EntryType } from "../files/status.ts";
@@ -318,7 +318,7 @@ export class CopyIndex {
     } catch (error) {
       const reason = messageOf(error);
       if (/malformed|not a database/.test(reason)) Deno.removeSync(this.#file);
-      throw new FleetError("unavailable", `the index ${this.#file} has failed: ${reason}`);
+      throw new FleetError("unavailable", withCause(`the index ${this.#file} has failed`, reason));
     }
   }
 
