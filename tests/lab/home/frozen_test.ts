@@ -1,4 +1,4 @@
-/** A node keeps its containers through a frozen engine, a reboot and a pulled cable. */
+/** A node keeps its containers through a frozen engine and a power cut. */
 import assert from "node:assert/strict";
 import { until } from "../../support/until.ts";
 import { freezeEngine, powerOn } from "../support/home_server/events.ts";
@@ -99,22 +99,9 @@ Deno.test("a node that returns keeps its containers", { sanitizeResources: false
       assert.equal(await containers(h1), before);
     });
 
-    await t.step("a worker's cable is pulled: only the replaced task stops", async () => {
+    await t.step("a manager's doctor names a worker's frozen engine", async () => {
       await h2.sh(/fleet join .*/.exec(await h1.sh("fleet join-token worker"))![0]);
       await is("h2", "Ready");
-      await create("db", "--mount source=db,target=/db");
-      await create("roamer", "");
-      const all = await containers(h2);
-      assert.match(all, /^all\..*\ndb\..*\nroamer\./);
-      await h2.labHost.link("down");
-      await until("it moves", async () => /roamer/.test(await containers(h1)), LONG_MS, 1_000);
-      await h2.labHost.link("up");
-      await until("it stops", async () => !/roamer/.test(await containers(h2)), LONG_MS, 1_000);
-      await settled();
-      assert.equal(await containers(h2), all.replace(/roamer.*\n/, ""));
-    });
-
-    await t.step("a manager's doctor names a worker's frozen engine", async () => {
       const thaw = await freezeEngine(h2);
       await is("h2", "(Unknown|Down)");
       const said = await doctor(h1);

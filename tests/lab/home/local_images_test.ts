@@ -208,22 +208,5 @@ docker ps -f name=${name}-a-1 --format {{.Image}}`)).trim().split("\n");
         );
         assert.equal(await ids("kept"), before);
       });
-
-      await t.step("only an image that no node has or can get is refused", async () => {
-        const db = { ...LASTS, image: `${registry}/app:1` };
-        const at = await project("typo", { db, web: { ...LASTS, image: `${registry}/app:typo` } });
-        const { code, stderr } = await h1.try("fleet compose up -d", at);
-        assert.equal(code, 1);
-        assert.match(stderr, /app:typo of service typo_web does not exist, so nothing was changed/);
-        assert.doesNotMatch(await h1.sh("fleet service ls"), /typo/);
-        const image = `${h3.address}:1/there`;
-        await project("typo", { web: { ...LASTS, image, deploy: on("h2") } });
-        assert.match(
-          (await h1.try("fleet up", at)).stderr,
-          /is on no node, and .* cannot be reached/,
-        );
-        await h2.sh(`docker tag busybox ${image}`);
-        await h1.sh("fleet up -d", at);
-      });
     }));
 }

@@ -67,20 +67,6 @@ Deno.test("stacks keep their names and ports", async (t) => {
       }
     });
 
-    await t.step("a deployer gets no name of another stack, and none of the outside", async () => {
-      const alias = (name: string) => ({ networks: { [PROXY]: { aliases: [name] } } });
-      const refused: [object, RegExp][] = [
-        [{ container_name: "wiki_db" }, /name wiki_db, which belongs to/],
-        [alias("web"), /name web, which belongs to \(hidden\)/],
-        [alias("api.example.test"), /outside address/],
-        [{ hostname: "db" }, /begin with shop-/],
-        [{ hostname: "shop.example.test" }, /hostname: shop and domainname: example\.test/],
-      ];
-      for (const [more, why] of refused) {
-        assert.match(await up("shop", shared(more)), why);
-      }
-    });
-
     await t.step("a domainname gives a program its full name, and nobody else", async () => {
       const a = server("a", { networks: [PROXY], hostname: "{{.Node.Hostname}}" });
       const named = shared({ hostname: "shop", domainname: "example.test" });

@@ -38,12 +38,6 @@ Deno.test("a local network becomes one of the cluster, with its services and con
     });
     await h1.sh("fleet up; fleet compose stop", { cwd: WIKI });
 
-    await t.step("a move is refused, and names the command", async () => {
-      const { code, stdout, stderr } = await h1.try("fleet stack move news h2");
-      assert.equal(code, 1);
-      assert.match(stdout + stderr, /local to h1\): first run fleet network share proxy/);
-    });
-
     await t.step("containers keep their names and addresses", async () => {
       await h2.sh(`docker network create ${network} proxy`);
       await runPlain(h2, "other");

@@ -237,6 +237,10 @@ Deno.test("a deployer's own networks take any name, and a refusal names the owne
   );
   assert.match(await said({ on: {}, port: 2378 }), /that of the cluster's images/);
   assert.match(await said({ on: {}, container: "wiki-db" }), /belongs to the stack wiki/);
+  assert.match(
+    await said({ on: { "a-proxy": [] }, container: "wiki_db" }),
+    /name wiki_db, which belongs to/,
+  );
   assert.match(await said({ on: { "a-proxy": ["mail.example.test"] } }), /outside address on the/);
   assert.match(await said({ on: { shop_default: ["pages", "mail.example.test"] } }), /"ID"/);
 });
