@@ -8,7 +8,8 @@ export const KnownJobs = createContext<readonly ListedJob[]>([]);
 
 export const useJobs = (): readonly ListedJob[] => useContext(KnownJobs);
 
-const WORDS: Readonly<Record<ListedJob["Kind"], string>> = {
+/** Any other kind is shown by its name. */
+const WORDS: Readonly<Partial<Record<ListedJob["Kind"], string>>> = {
   deployment: "Deploying",
   removal: "Taking down",
   update: "Updating",
@@ -23,7 +24,7 @@ const WORDS: Readonly<Record<ListedJob["Kind"], string>> = {
 };
 
 export const jobWord = ({ Kind, Undoes }: ListedJob): string =>
-  Undoes ? "Undoing the update" : WORDS[Kind];
+  Undoes ? "Undoing the update" : WORDS[Kind] ?? Kind;
 
 /** `Moving: copying 40%`. Some steps begin with the job's word, which is not repeated. */
 export function jobText(job: ListedJob): string {

@@ -29,23 +29,26 @@ export function findJob<Kind extends StoredKind>(
   return isOfKind(job, kinds) ? job : undefined;
 }
 
+/**
+ * The kinds that clients know by name. A `removal` is `fleet down`. A `rollback` brings back the
+ * specs and data from before an update.
+ */
+type KnownKind =
+  | "deployment"
+  | "removal"
+  | "update"
+  | "rollback"
+  | "move"
+  | "failover"
+  | "backup"
+  | "restore"
+  | "clone"
+  | "proof"
+  | "check";
+
 /** What a job does, and to which stack or data. */
 export interface JobName {
-  /**
-   * A `removal` is `fleet down`. A `rollback` brings back the specs and data from before an update.
-   */
-  readonly Kind:
-    | "deployment"
-    | "removal"
-    | "update"
-    | "rollback"
-    | "move"
-    | "failover"
-    | "backup"
-    | "restore"
-    | "clone"
-    | "proof"
-    | "check";
+  readonly Kind: KnownKind | StoredKind;
   /** Set for the job of a whole stack. */
   readonly Stack?: string;
   /** Its volumes and folders. */

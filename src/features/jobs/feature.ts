@@ -1,4 +1,5 @@
 import type { Feature } from "@/src/features/feature.ts";
+import { runWholeKinds } from "@/src/roles/manager/whole_kinds.ts";
 import { showJob, stalledJobs } from "./listing.core.ts";
 import { methods } from "./methods.core.ts";
 import { recordStalls } from "./record_stalls.leader.ts";
@@ -14,5 +15,8 @@ export const jobs: Feature = {
   liveTables: ["job"],
   problems: stalledJobs,
   routes: jobRoutes,
-  lead: (leader) => leader.group.go("stalled jobs", (signal) => recordStalls(leader, signal)),
+  lead(leader) {
+    runWholeKinds(leader);
+    leader.group.go("stalled jobs", (signal) => recordStalls(leader, signal));
+  },
 };
