@@ -117,7 +117,7 @@ async function walk(t: Deno.TestContext, server: HomeServer, old: string, nas: s
   await t.step("new work on a worker of 0.3.0 is refused, and its app keeps running", async () => {
     const refusal = /node h2 has a version .*fleet upgrade --all/;
     await assert.rejects(h1.sh("fleet stack backup worker "), refusal);
-    const noNode = /on h2: .*another version of fleet.*fleet upgrade --all/;
+    const noNode = /on h2[:;] .*another version of fleet.*fleet upgrade --all/;
     await assert.rejects(run("worker", `fleet ${UPDATE} broken.yaml`), noNode);
     await expectDone("worker", h2);
   });
