@@ -5,6 +5,7 @@
 import { factsOf, messageOf, withCause } from "@/src/base/errors.ts";
 import { untilBeat } from "@/src/base/clock.ts";
 import { copiesOn, momentOf } from "@/src/core/data/failover/copied_sets.ts";
+import { reservedMove } from "@/src/core/data/jobs/reservation.ts";
 import { costsAfter } from "@/src/core/data/standby/copy_pace.ts";
 import { timeAfterSteps } from "@/src/model/cluster/clock_steps.ts";
 import { callNode } from "@/src/model/calls/call_node.ts";
@@ -48,6 +49,11 @@ const MAX_STALL_RETRY_MS = 24 * 60 * 60_000;
 
 type CopySender = Pick<ChangedDataSender, "send" | "compare">;
 
+interface StartedCopy extends RunningCopy {
+  readonly copy: DueCopy;
+  readonly stop: AbortController;
+}
+
 /**
  * Keeps copies of volumes on other nodes. If a volume's data is lost, one of the copies replaces
  * the lost data.
@@ -55,7 +61,7 @@ type CopySender = Pick<ChangedDataSender, "send" | "compare">;
 export class VolumeCopies {
   readonly #work: VolumeWork;
   /** The running copies, by the first name of their data. */
-  readonly #running = new Map<string, RunningCopy & { readonly key: string }>();
+  readonly #running = new Map<string, StartedCopy>();
   /** The volumes of which a copy is being dropped. */
   readonly #dropping = new Set<string>();
   /** By {@link keyOf}, the monotonic time since which a due copy waits for another one. */
@@ -80,9 +86,10 @@ export class VolumeCopies {
    */
   start(signal: AbortSignal, followsOutage = false): void {
     if (followsOutage) this.#ofUnknownAge = copiedNames(this.#work.options.store);
-    // The last copy of data that has just stopped does not wait for the next poll.
     const unsubscribe = this.#work.options.store.onApply((changes) => {
+      // The last copy of data that has just stopped does not wait for the next poll.
       if (changes.some(hasStoppedData)) this.#pollWithin(0, signal);
+      this.#giveWayToMoves();
     }, ["volume"]);
     signal.addEventListener("abort", () => {
       unsubscribe();
@@ -105,6 +112,15 @@ export class VolumeCopies {
     this.#nextPoll = { atMs, cancel };
   }
 
+  /** A source sends one patch at a time to a target, so a late copy would cancel the move's. */
+  #giveWayToMoves(): void {
+    const { store } = this.#work.options;
+    for (const { copy, stop } of this.#running.values()) {
+      const moves = copy.names.map((name) => reservedMove(store.get("volume", name)));
+      if (moves.some((move) => move?.To === copy.to)) stop.abort();
+    }
+  }
+
   #dropUnwantedCopies(signal: AbortSignal): void {
     const { store } = this.#work.options;
     for (const copy of unwantedCopies(store)) {
@@ -125,7 +141,8 @@ export class VolumeCopies {
     for (const next of nextCopies(store, clock.now()).sort(mostUrgentFirst)) {
       const { copy, startMs } = next;
       const key = keyOf(copy);
-      if (this.#running.get(copy.names[0]!)?.key === key) continue;
+      const running = this.#running.get(copy.names[0]!);
+      if (running && keyOf(running.copy) === key) continue;
       const untilRetryMs = (this.#backoffs.get(key)?.untilMs ?? nowMs) - nowMs;
       const untilStartMs = this.#ofUnknownAge.has(copy.names[0]!) ? 0 : startMs - clock.now();
       const untilDueMs = Math.max(untilStartMs, untilRetryMs);
@@ -155,8 +172,10 @@ export class VolumeCopies {
     const { store, clock } = this.#work.options;
     const name = copy.names[0]!;
     const sort = sortOf(store, copy);
-    this.#running.set(name, { key: keyOf(copy), sort, beganMs: clock.monotonic() });
-    this.#logFailure(name, this.#copy(next, dueMs, signal)).then(() => {
+    const stop = new AbortController();
+    this.#running.set(name, { copy, stop, sort, beganMs: clock.monotonic() });
+    const copied = this.#copy(next, dueMs, AbortSignal.any([signal, stop.signal]));
+    this.#logFailure(name, copied).then(() => {
       this.#running.delete(name);
       this.#pollWithin(this.#waitingSince.size > 0 ? 0 : MIN_POLL_MS, signal);
     });

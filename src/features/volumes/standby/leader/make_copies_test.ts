@@ -9,6 +9,7 @@ import type { Node } from "@/src/model/nodes/node.ts";
 import { VolumeCopies } from "./make_copies.ts";
 import { VolumeWork } from "../../jobs/volume_work.leader.ts";
 import { FEATURES } from "@/src/wiring/features.ts";
+import { timeText } from "@/src/model/meta.ts";
 import { OWN_LEVELS } from "@/src/model/upgrade/format.ts";
 
 function storeWithPlan(): MemoryStore {
@@ -51,6 +52,38 @@ Deno.test("a copy that has frozen containers for too long is not tried again soo
   const facts = { isFrozenTooLong: true };
   const pauses = await pausesAfter(new FleetError("timeout", "too long", { facts }));
   assert.deepEqual(pauses, [600]);
+});
+
+/** Begins a copy to node2, and stores a move while the source still computes its fingerprint. */
+async function copyBesideMove(To: string) {
+  const clock = new ManualClock();
+  const store = storeWithPlan();
+  const fingerprinted = Promise.withResolvers<void>();
+  const seen = { offers: 0, records: 0 };
+  const ask = async (_node: string, path: string, signal: AbortSignal) => {
+    await fingerprinted.promise;
+    signal.throwIfAborted();
+    if (path.startsWith("data-offer")) seen.offers++;
+    throw new FleetError("unavailable", "the node is busy");
+  };
+  const perform = () => Promise.resolve(void seen.records++ as never);
+  const work = new VolumeWork({ store, clock, logger: silentLogger, ask, perform });
+  new VolumeCopies(work).start(new AbortController().signal);
+  await clock.advance(5_000);
+
+  const tx = new Transaction(store, clock.now());
+  const StartedAt = timeText(clock.now());
+  const Reserved = { ID: "job", Kind: "move", StartedAt, NodeID: "node1", To } as const;
+  tx.update("volume", { ...store.get("volume", "db_data")!, Reserved });
+  store.apply(store.index + 1, tx.changes());
+  fingerprinted.resolve();
+  await clock.advance(1_000);
+  return seen;
+}
+
+Deno.test("a copy gives way to a move to the same node, and that is no failure", async () => {
+  assert.deepEqual(await copyBesideMove("node2"), { offers: 0, records: 0 });
+  assert.deepEqual(await copyBesideMove("node3"), { offers: 1, records: 1 });
 });
 
 Deno.test("a node learns whether its copy of another replica's data can be replaced", async () => {
