@@ -65,19 +65,20 @@ export const CLONES: Scene = {
   ],
 };
 
+/** The whole app follows its data, so the peer replaces all containers too. */
 export const MOVES: Scene = {
   name: "moves",
   needs: [APP, SECOND_MACHINE],
   steps: [
     {
       fleet: "volume move shop_rows h2",
-      peer: "rsync -a $PEER_ROWS $ROOT/moved && docker compose up -d --force-recreate db",
+      peer: "rsync -a $PEER_ROWS $ROOT/moved && docker compose up -d --force-recreate",
     },
     { fleet: "node rebalance --dry-run" },
     { fleet: "service rebalance shop_worker0" },
     {
       fleet: "stack move --yes shop h1",
-      peer: "rsync -a $PEER_ROWS $ROOT/moved-back && docker compose up -d --force-recreate db",
+      peer: "rsync -a $PEER_ROWS $ROOT/moved-back && docker compose up -d --force-recreate",
     },
   ],
 };

@@ -65,6 +65,8 @@ export const LOST_CLUSTER: Scene = {
   name: "lost-cluster",
   needs: [BACKUP],
   steps: [
+    // The cluster's last saved state can still have the services of earlier scenes.
+    { run: "fleet stack backup shop" },
     { run: "fleet lab kill --name $LAB h1", on: "outside" },
     { run: "docker compose down", on: "peer" },
     { run: "fleet leave --force --yes || true", on: "h2" },
