@@ -64,7 +64,8 @@ async function runVerb(argv: readonly string[], env: CliEnvironment): Promise<nu
       tunnel ? `unix://${tunnel.socket}` : given || DEFAULT_HOST,
       await clientTls(given, env, chosen?.certPath),
       once(() => env.stderr.write(`${STALE}\n`)),
-      undefined,
+      // `fetch` keeps its connections, and each new one through a tunnel costs a round trip.
+      tunnel && fetch,
       given || DEFAULT_HOST,
     );
     const context: VerbContext = {

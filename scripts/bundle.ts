@@ -1,6 +1,8 @@
 import { writeArchive } from "@/src/adapters/upgrade/held_program.ts";
 import { bundleUi } from "./bundle_ui.ts";
 import { withLazyBuiltins } from "./lazy_builtins.ts";
+import type { Usage } from "./pack_plan.ts";
+import { joinIntoPacks } from "./packs.ts";
 import { fromRoot } from "./run.ts";
 import { splitBundle } from "./split_bundle.ts";
 
@@ -42,6 +44,34 @@ export const COMMAND_FLAGS: readonly string[] = [
   "--v8-flags=--no-lazy,--min-semi-space-size=16",
 ];
 
+const COMPOSE = "cli/compose/group.ts";
+const READER = "src/features/stacks/read/client/read_compose.ts";
+const FILES = "src/adapters/host/project_files.ts";
+const UPGRADE = "src/client/http_upgrade.ts";
+
+/** The commands of a day, which the packs are cut for. */
+const USAGE: Usage = {
+  always: ["main.ts", "cli/program.ts"],
+  often: [
+    [COMPOSE, "cli/compose/ps.ts"],
+    [COMPOSE, "cli/compose/logs.ts"],
+    [COMPOSE, "cli/compose/exec.ts", UPGRADE],
+    [COMPOSE, "cli/compose/up.ts", READER, FILES],
+    [COMPOSE, "cli/compose/run.ts", READER, FILES, UPGRADE],
+    [COMPOSE, "cli/compose/restart.ts", READER],
+    [COMPOSE, "cli/compose/stop.ts", READER],
+    [COMPOSE, "cli/compose/start.ts", READER],
+    [COMPOSE, "cli/compose/down.ts", READER],
+    ["cli/project/up.ts", FILES],
+    ["cli/status/status.ts"],
+  ],
+};
+
+/** The scripts of `main.ts` by file name. */
+export async function programScripts(): Promise<Map<string, string>> {
+  return joinIntoPacks(withLazyBuiltins(await splitBundle("main.ts")), USAGE);
+}
+
 /**
  * Fills `folder` with the bundle of `main.ts`, that of the name server's thread, `install.sh`, the
  * dashboard (in the subfolder `ui`), Deno's flags, and an archive of all these. `values` contains
@@ -53,7 +83,7 @@ export async function bundle(
 ): Promise<void> {
   await Deno.mkdir(folder, { recursive: true });
   const [scripts, thread] = await Promise.all([
-    splitBundle("main.ts").then(withLazyBuiltins),
+    programScripts(),
     splitBundle("src/adapters/dns/thread_main.ts"),
     bundleUi(`${folder}/ui`),
   ]);

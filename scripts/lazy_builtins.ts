@@ -1,12 +1,28 @@
 /**
  * Makes a bundle load Node's built-in modules when they are used. Loading them takes a third of a
  * short command's time, and the command line only has them for parts of commander and yaml that it
- * does not use.
+ * does not use. Commander always needs an event emitter, and gets a small one.
  */
 
 const builtin = (name: string): string => `globalThis.process.getBuiltinModule(${name})`;
 const lazy = (name: string): string =>
   `new Proxy({}, { get: (_, key) => ${builtin(`"${name}"`)}[key] })`;
+
+/** The part of Node's `EventEmitter` that commander and the command line use. */
+const EMITTER = `class {
+  #listeners = new Map();
+  on(event, listener) {
+    this.#listeners.set(event, [...this.#listeners.get(event) ?? [], listener]);
+    return this;
+  }
+  emit(event, ...values) {
+    for (const listener of this.#listeners.get(event) ?? []) listener.apply(this, values);
+    return this.#listeners.has(event);
+  }
+  listenerCount(event) {
+    return this.#listeners.get(event)?.length ?? 0;
+  }
+}`;
 
 /** The code of one package ends where the bundler names a file of another. */
 const FILE_HEADING = /^(?=\/\/ \S+\.[cm]?[jt]sx?$)/m;
@@ -31,6 +47,10 @@ const REWRITES: readonly Rewrite[] = [{
   within: "/commander/",
   pattern: /^import \{ (\w+)(?: as (\w+))? \} from "node:util";$/gm,
   by: (name, local = name) => `var ${local} = (text) => ${builtin('"node:util"')}.${name}(text);`,
+}, {
+  within: "/commander/",
+  pattern: /^import \{ EventEmitter(?: as (\w+))? \} from "node:events";$/gm,
+  by: (local = "EventEmitter") => `var ${local} = ${EMITTER};`,
 }, {
   // The parser reads variables for its own debugging from `env`, for every token.
   within: "/yaml/",

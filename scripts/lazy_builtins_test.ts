@@ -6,11 +6,15 @@ var __require = make(import.meta.url);
 // npm/commander/15.1.0/lib/command.js
 import path from "node:path";
 import { stripVTControlCharacters as strip } from "node:util";
+import { EventEmitter } from "node:events";
+var heard = [], emitter = new EventEmitter();
+emitter.on("e", (word) => heard.push(word)).on("e", () => heard.push(emitter.listenerCount("e")));
+emitter.emit("e", "f");
 // npm/yaml/2.9.1/dist/parse/parser.js
 var own = __require("node:process"), bytes = __require("node:buffer");
 // src/own.ts
 import fs from "node:fs";
-export default [path.basename("a/b"), strip("\\x1b[1mc"), own.env.LOG_TOKENS, \`\${bytes.Buffer.from("ZA==", "base64")}\`, __require("node:fs") === fs];
+export default [path.basename("a/b"), strip("\\x1b[1mc"), own.env.LOG_TOKENS, \`\${bytes.Buffer.from("ZA==", "base64")}\`, __require("node:fs") === fs, ...heard];
 `;
 
 Deno.test("the packages' built-in modules still work, and only fleet's own are imported", async () => {
@@ -19,7 +23,7 @@ Deno.test("the packages' built-in modules still work, and only fleet's own are i
   const { default: results } = await import(
     `data:text/javascript,${encodeURIComponent(text)}`
   );
-  assert.deepEqual(results, ["b", "c", undefined, "d", true]);
+  assert.deepEqual(results, ["b", "c", undefined, "d", true, "f", 2]);
 });
 
 Deno.test("a rewrite that finds nothing fails the build", () => {

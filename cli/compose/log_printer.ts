@@ -173,11 +173,10 @@ export class LogPrinter {
       return print(lines);
     };
     try {
-      const { body } = await this.#context.client.request("GET", `${path}/logs`, {
+      const body = await this.#context.client.stream(`${path}/logs`, {
         query: { ...query, current, stdout: true, stderr: true, timestamps: true, details: !tty },
         ...(signal && { signal }),
       });
-      if (!body) return;
       if (tty) {
         for await (const text of readLines(body, { maxChars: MAX_TERMINAL_LINE, tooLong: "cut" })) {
           const [, time = "", rest = text] = /^(\d{4}-\S+Z) (.*)$/s.exec(text) ?? [];

@@ -69,7 +69,7 @@ export async function printLog(
     const untilMs = until === undefined ? Infinity : Number(until) * 1000;
     const follow = flags.follow && untilMs > env.now();
     if (follow && until !== undefined) void abortAt(env, untilMs + LAST_LINES_MS, controller);
-    const response = await client.request("GET", `${source.path}/logs`, {
+    const body = await client.stream(`${source.path}/logs`, {
       query: {
         stdout: true,
         stderr: true,
@@ -85,7 +85,6 @@ export async function printLog(
       },
       signal: controller.signal,
     });
-    const body = response.body ?? new ReadableStream<Uint8Array>({ start: (c) => c.close() });
     if (source.tty && !isJson) {
       for await (const chunk of body) env.stdout.writeBytes(chunk);
       return EXIT.ok;

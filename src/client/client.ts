@@ -5,6 +5,8 @@ import { trustMachineAuthorities, unixHttpClient } from "../base/outgoing.ts";
 import { close, type Duplex } from "../base/duplex.ts";
 import { type ClientTls, tlsOptions } from "./client_tls.ts";
 import type { UpgradedConnection } from "./http_upgrade.ts";
+import { header } from "../base/http/head.ts";
+import { type HttpRequest, requestOverSocket } from "./socket_request.ts";
 import { WHOLE_ANSWER_HEADER } from "../model/whole_answer.ts";
 import { RANGES_HEADER } from "../model/ports/port_ranges.ts";
 
@@ -68,7 +70,9 @@ export interface ApiClient {
   get<T>(path: string, options?: RequestOptions): Promise<T>;
   post<T>(path: string, options?: RequestOptions): Promise<T>;
   remove(path: string, options?: RequestOptions): Promise<void>;
-  /** Returns the response with its body unread, for streams. */
+  /** The body of a GET request's answer, as it arrives. The caller must begin to read it. */
+  stream(path: string, options?: RequestOptions): Promise<AsyncIterable<Uint8Array>>;
+  /** Returns the response with its body unread. It loads `fetch`, which slows a short command. */
   request(method: string, path: string, options?: RequestOptions): Promise<Response>;
   /**
    * Upgrades a request to a two-way connection, like attach and exec in Docker's API. The caller
@@ -86,9 +90,9 @@ export interface ApiClient {
 }
 
 /** Marks a response as possibly stale: a majority of the managers has not confirmed it. */
-const STALE_HEADER = "Fleet-Stale";
+const STALE_HEADER = "fleet-stale";
 /** On a worker's refusal: the hosts of its managers. */
-const MANAGERS_HEADER = "Fleet-Managers";
+const MANAGERS_HEADER = "fleet-managers";
 
 export type Send = (
   url: string,
@@ -101,7 +105,7 @@ export type Send = (
  * - `tls` supplies the credentials, for TCP only. "none" means plain HTTP, for a Docker Engine that
  *   listens on TCP without TLS.
  * - `onStale` is called for every response that may be out of date.
- * - `send` replaces `fetch`, so that code inside the agent can get responses without a connection.
+ * - `send` sends all requests, so that code inside the agent can get responses without a connection.
  * - `shown` is the agent's address as error messages print it.
  * @throws FleetError invalid
  */
@@ -109,7 +113,7 @@ export function connect(
   host: string,
   tls?: (() => ClientTls) | "none",
   onStale: () => void = () => {},
-  send: Send = fetch,
+  send?: Send,
   shown = host,
 ): ApiClient {
   const parsed = parseHost(host);
@@ -123,41 +127,76 @@ export function connect(
 
   const token = target.socket === undefined ? credentials?.().token : undefined;
 
+  function httpRequest(method: string, path: string, options: RequestOptions): HttpRequest {
+    const { query, body, bytes, signal } = options;
+    const headers = {
+      [WHOLE_ANSWER_HEADER]: "true",
+      ...options.headers,
+      ...(method === "GET" && path.startsWith("/services") && { [RANGES_HEADER]: "true" }),
+      ...(body !== undefined && { "Content-Type": "application/json" }),
+      ...(token !== undefined && { Authorization: `Bearer ${token}` }),
+    };
+    return {
+      method,
+      url: `${target.base}${path}${queryText(query)}`,
+      headers,
+      ...(body !== undefined && { body: JSON.stringify(body) }),
+      ...(bytes !== undefined && { body: bytes.slice() }),
+      ...(signal && { signal }),
+    };
+  }
+
+  function unanswered(method: string, { signal }: RequestOptions, error: unknown): never {
+    signal?.throwIfAborted();
+    throw connectError(shown, error, method !== "GET" && method !== "HEAD");
+  }
+
   async function request(method: string, path: string, options: RequestOptions = {}) {
     // Creating the client reads the system's certificates, and local commands do not need it.
     if (socket !== undefined) http ??= unixHttpClient(socket);
-    const headers = new Headers({ [WHOLE_ANSWER_HEADER]: "true", ...options.headers });
-    if (method === "GET" && path.startsWith("/services")) headers.set(RANGES_HEADER, "true");
-    if (options.body !== undefined) headers.set("Content-Type", "application/json");
-    if (token !== undefined) headers.set("Authorization", `Bearer ${token}`);
-    let response: Response;
-    try {
-      response = await send(`${target.base}${path}${queryText(options.query)}`, {
-        method,
-        headers,
-        ...(options.body === undefined ? {} : { body: JSON.stringify(options.body) }),
-        ...(options.bytes === undefined ? {} : { body: options.bytes.slice() }),
-        ...(options.signal ? { signal: options.signal } : {}),
-        ...(http ? { client: http } : {}),
-      });
-    } catch (error) {
-      if (options.signal?.aborted) throw options.signal.reason;
-      throw connectError(shown, error, method !== "GET" && method !== "HEAD");
-    }
+    const { url, headers, ...init } = httpRequest(method, path, options);
+    const response = await (send ?? fetch)(url, {
+      ...init,
+      headers: new Headers(headers),
+      ...(http && { client: http }),
+    }).catch((error) => unanswered(method, options, error));
     if (options.signal) keepAbortable(response);
     if (response.headers.get(STALE_HEADER) === "true") onStale();
     if (response.ok) return response;
-    const text = await errorText(response);
-    const isUnknown = text === UNKNOWN_ROUTE && path.startsWith("/fleet/");
-    throw new ApiError(response.status, isUnknown ? unknownRouteText(method, path) : text);
+    const managers = response.headers.get(MANAGERS_HEADER);
+    throw refusal(method, path, { status: response.status, text: await response.text(), managers });
+  }
+
+  async function stream(method: string, path: string, options: RequestOptions = {}) {
+    if (socket === undefined || send) {
+      return (await request(method, path, options)).body ?? noBytes();
+    }
+    const answer = await requestOverSocket(socket, httpRequest(method, path, options))
+      .catch((error) => unanswered(method, options, error));
+    if (header(answer, STALE_HEADER) === "true") onStale();
+    if (answer.status < 300) return answer.body;
+    const text = await wholeText(method, options, answer.body);
+    const managers = header(answer, MANAGERS_HEADER);
+    throw refusal(method, path, { status: answer.status, text, managers });
+  }
+
+  async function wholeText(
+    method: string,
+    options: RequestOptions,
+    body: AsyncIterable<Uint8Array>,
+  ): Promise<string> {
+    const decoder = new TextDecoder();
+    let text = "";
+    try {
+      for await (const bytes of body) text += decoder.decode(bytes, { stream: true });
+    } catch {
+      unanswered(method, options, "the connection ended before the answer did");
+    }
+    return text + decoder.decode();
   }
 
   async function answerText(method: string, path: string, options: RequestOptions = {}) {
-    const response = await request(method, path, options);
-    return await response.text().catch(() => {
-      options.signal?.throwIfAborted();
-      throw connectError(shown, "the connection ended before the answer did", method !== "GET");
-    });
+    return await wholeText(method, options, await stream(method, path, options));
   }
 
   async function json<T>(method: string, path: string, options?: RequestOptions): Promise<T> {
@@ -182,6 +221,7 @@ export function connect(
     host,
     token,
     request,
+    stream: (path, options) => stream("GET", path, options),
     dial,
     get: (path, options) => json("GET", path, options),
     post: (path, options) => json("POST", path, options),
@@ -191,6 +231,8 @@ export function connect(
     close: () => http?.close(),
   };
 }
+
+async function* noBytes(): AsyncGenerator<Uint8Array> {}
 
 async function upgradeConnection(
   dial: () => Promise<Duplex>,
@@ -264,10 +306,20 @@ const UNKNOWN_ROUTE = "page not found";
 const unknownRouteText = (method: string, path: string): string =>
   `the agent has no route ${method} ${path}: if it is older than this command, run fleet upgrade --all`;
 
-async function errorText(response: Response): Promise<string> {
-  const text = await response.text();
-  const managers = response.headers.get(MANAGERS_HEADER);
-  if (!managers) return refusalText(response.status, text);
+interface Refused {
+  readonly status: number;
+  readonly text: string;
+  readonly managers: string | null | undefined;
+}
+
+function refusal(method: string, path: string, answer: Refused): ApiError {
+  const text = errorText(answer);
+  const isUnknown = text === UNKNOWN_ROUTE && path.startsWith("/fleet/");
+  return new ApiError(answer.status, isUnknown ? unknownRouteText(method, path) : text);
+}
+
+function errorText({ status, text, managers }: Refused): string {
+  if (!managers) return refusalText(status, text);
   const hosts = managers.split(" ");
   const where = hosts.length === 1 ? "its manager" : "one of its managers";
   return `This node is a worker: run the command on ${where}, at ${hosts.join(" or ")}.`;

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { FakeAgent } from "@/cli/testing/fake_agent.ts";
 import { connect, ConnectError } from "./client.ts";
 
 /**
@@ -81,4 +82,19 @@ Deno.test("a canceled request ends with the reason", async () => {
   const signal = AbortSignal.abort(new Error("enough"));
   await assert.rejects(client.get("/nodes", { signal }), { message: "enough" });
   client.close();
+});
+
+Deno.test("a stream gives its bytes as they arrive, and an abort closes its connection", async () => {
+  const { promise: closed, resolve: cancel } = Promise.withResolvers<void>();
+  await using agent = new FakeAgent(() =>
+    new Response(new ReadableStream({ start: (out) => out.enqueue(Uint8Array.of(7)), cancel }))
+  );
+  const controller = new AbortController();
+  const body = await connect(agent.host).stream("/events", { signal: controller.signal });
+  const pieces = body[Symbol.asyncIterator]();
+  assert.deepEqual((await pieces.next()).value, Uint8Array.of(7));
+  const next = pieces.next();
+  controller.abort(new Error("enough"));
+  await assert.rejects(next, { message: "enough" });
+  await closed;
 });

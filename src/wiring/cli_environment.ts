@@ -41,7 +41,7 @@ export function cliEnvironment(build: BuildInfo): CliEnvironment {
         throw new FleetError("not-found", `no such file: ${path}`, { cause });
       }),
     exists: async (path) =>
-      !(await nodePath()).isAbsolute(path) || await Deno.stat(path).then(() => true, () => false),
+      !await isAbsolute(path) || await Deno.stat(path).then(() => true, () => false),
     examinePath: async (path, packs, hollow) =>
       (await import("../adapters/host/project_files.ts")).examinePath(
         path,
@@ -102,6 +102,10 @@ const encoder = new TextEncoder();
 
 /** Loaded on demand, because Node's modules slow down the start of every command. */
 const nodePath = () => import("node:path");
+
+async function isAbsolute(path: string): Promise<boolean> {
+  return Deno.build.os === "windows" ? (await nodePath()).isAbsolute(path) : path.startsWith("/");
+}
 
 /** Assumed height of a terminal that only reports its width. */
 const USUAL_ROWS = 24;

@@ -34,3 +34,9 @@ Deno.test("a file imports its names from a module in one statement", () => {
   });
   assert.deepEqual(wrong, []);
 });
+
+/** `scripts/chunks.ts` gives an importer a copy of each export. */
+Deno.test("no export of the program can be assigned again", async () => {
+  const files = await sourceFiles(["src", "cli"]);
+  assert.deepEqual(files.filter((file) => /^export (let|var) /m.test(sourceText(file))), []);
+});

@@ -34,12 +34,16 @@ export async function statInTime(path: string): Promise<Deno.FileInfo> {
   const { promise: late, reject } = Promise.withResolvers<never>();
   const text = `the mount with ${path} does not answer: check its server`;
   const stat = unanswered.get(path) ?? Deno.stat(path);
-  const timer = setTimeout(() => {
+  const giveUp = (): void => {
     if (!unanswered.has(path)) stat.finally(() => unanswered.delete(path)).catch(() => {});
     unanswered.set(path, stat);
     reject(new FleetError("timeout", text));
-  }, STAT_MS);
-  return await Promise.race([stat, late]).finally(() => clearTimeout(timer));
+  };
+  // The first `setTimeout` of a process loads Node's modules, which slows a short command.
+  const overdue = AbortSignal.timeout(STAT_MS);
+  overdue.addEventListener("abort", giveUp);
+  return await Promise.race([stat, late])
+    .finally(() => overdue.removeEventListener("abort", giveUp));
 }
 
 /** A link to a file has none, because the folders above its target may be what protects it. */
