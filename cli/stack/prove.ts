@@ -50,10 +50,16 @@ async function report(context: VerbContext, stack: string, id: string): Promise<
 }
 
 /** `2 volumes and 1 folder, ready after 41 s`. */
-function evidenceText({ Volumes = 0, Folders = 0, ReadyMs = 0, HasOwnCheck }: ProofResult): string {
+function evidenceText(result: ProofResult): string {
+  const { Volumes = 0, Folders = 0, Files = 0, ReadyMs = 0, HasOwnCheck } = result;
   const counted = (count: number, noun: string) =>
     count === 0 ? [] : [`${count} ${noun}${count === 1 ? "" : "s"}`];
-  const data = [...counted(Volumes, "volume"), ...counted(Folders, "folder")].join(" and ");
+  const kinds = [
+    ...counted(Volumes, "volume"),
+    ...counted(Folders, "folder"),
+    ...counted(Files, "file"),
+  ];
+  const data = kinds.join(" and ");
   const text = `${data || "no data"}, ready after ${Math.round(ReadyMs / 1000)} s`;
   return HasOwnCheck ? `${text}, and your check has passed` : text;
 }

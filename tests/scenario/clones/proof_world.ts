@@ -115,6 +115,7 @@ export async function proofWorld() {
   answers.set("proof-refused-names", () => []);
   answers.set("proof-survey", (request) => ({
     name: (request as { name: string }).name,
+    isFile: false,
     hasContent: true,
     servers: [],
     sqliteFiles: [],

@@ -18,6 +18,7 @@ export type SqliteReport = Infer<typeof SqliteReport>;
 /** What a volume or folder has. Paths are relative to it, and empty if it is a single file. */
 const Survey = obj({
   name: str,
+  isFile: bool,
   hasContent: bool,
   /** The folders of database servers. */
   servers: list(obj({ kind: ServerKind, path: str })),

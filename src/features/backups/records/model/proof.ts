@@ -23,9 +23,10 @@ export const ProofResult = obj({
   Log: opt(str),
   /** The version in a proven backup. */
   StackVersion: opt(int),
-  /** The numbers of volumes and folders that a proven backup has started on. */
+  /** The numbers of volumes, folders and mounted files that a proven backup has started on. */
   Volumes: opt(int),
   Folders: opt(int),
+  Files: opt(int),
   /** The time from the proof's start until the app ran. */
   ReadyMs: opt(int),
   /** Set if the owner's own check has passed. */

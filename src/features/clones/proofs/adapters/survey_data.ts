@@ -38,6 +38,7 @@ export async function surveyData(
   const { files, hasContent } = await tellingFiles(folder, signal);
   return {
     name,
+    isFile: (await Deno.stat(folder)).isFile,
     hasContent,
     servers: files.flatMap((file) => serverOf(file) ?? []).slice(0, MAX_FILES),
     sqliteFiles: await sqliteFilesAmong(files, deep, signal),

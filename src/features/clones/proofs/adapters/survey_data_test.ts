@@ -95,3 +95,10 @@ Deno.test("a survey finds the folders of servers, and no content in empty files"
   ]);
   assert.equal(hasContent, false);
 });
+
+Deno.test("a survey tells a mounted file from a folder", async () => {
+  using data = restoredFolder();
+  data.write("settings.json", "{}");
+  assert.equal((await data.survey(`${data.folder}/settings.json`)).isFile, true);
+  assert.equal((await data.survey()).isFile, false);
+});

@@ -3,6 +3,7 @@
  * nothing. Each function returns the first objection, or undefined if it has none.
  */
 import { lossText } from "@/src/features/backups/records/model/losses.ts";
+import type { ProofResult } from "@/src/features/backups/records/model/proof.ts";
 import type { StackBackup } from "@/src/features/backups/records/model/stack_backup.ts";
 import { dataTitle, isFolder, overlaps } from "@/src/model/data/task_data.ts";
 import type { ServerReport, Survey } from "../proof_calls.model.ts";
@@ -21,6 +22,16 @@ export const interrupted = (Reason: string): Objection => ({ Outcome: "interrupt
 
 /** A survey of the clone's data. `original` is the name that the data has in the backup. */
 export type NamedSurvey = Survey & { readonly original: string };
+
+type Counts = Pick<ProofResult, "Volumes" | "Folders" | "Files">;
+
+/** Data that several nodes have under one name counts once. */
+export function countsOf(surveys: readonly Survey[]): Counts {
+  const distinct = [...new Map(surveys.map((survey) => [survey.name, survey])).values()];
+  const paths = distinct.filter(({ name }) => isFolder(name));
+  const Files = paths.filter(({ isFile }) => isFile).length;
+  return { Volumes: distinct.length - paths.length, Folders: paths.length - Files, Files };
+}
 
 /** A database server of the clone. */
 export interface Server extends ServerReport {

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import {
+  countsOf,
   type DataFacts,
   type NamedSurvey,
   objectionToContent,
@@ -10,6 +11,7 @@ import { objectionToStart } from "./start_verdict.ts";
 const survey = (more: Partial<NamedSurvey> = {}): NamedSurvey => ({
   name: "proof_db",
   original: "shop_db",
+  isFile: false,
   hasContent: true,
   servers: [],
   sqliteFiles: [],
@@ -107,4 +109,10 @@ Deno.test("a refused name excuses a silent failure, unless it is that of a servi
 
 Deno.test("a container that the kernel has killed for memory says nothing about the backup", () => {
   assert.equal(outcomeOf([], true, "task: non-zero exit (137): out of memory"), "unprovable");
+});
+
+Deno.test("a mounted file is not counted as a folder", () => {
+  const file = survey({ name: "/clone/settings.json", isFile: true });
+  const counts = countsOf([survey(), survey(), survey({ name: "/clone/photos" }), file]);
+  assert.deepEqual(counts, { Volumes: 1, Folders: 1, Files: 1 });
 });

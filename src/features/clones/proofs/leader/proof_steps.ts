@@ -5,7 +5,6 @@
 import { sleep } from "@/src/base/clock.ts";
 import { factsOf, messageOf } from "@/src/base/errors.ts";
 import type { StepContext } from "@/src/features/backups/jobs/job_run.leader.ts";
-import { dataParts } from "@/src/features/backups/records/model/project_parts.ts";
 import {
   backupsOfStack,
   type StackBackup,
@@ -15,9 +14,7 @@ import { repositoryAccess } from "@/src/features/backups/repository/core/reposit
 import { followDisk } from "@/src/features/backups/repository/follow_disk.leader.ts";
 import { BACKUP_CALLS } from "@/src/features/backups/repository/model/backup_calls.ts";
 import { readRecord, repositoryNode } from "@/src/features/backups/restore/leader/saved_stack.ts";
-import { namesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
 import { callWithRetries } from "@/src/features/volumes/jobs/job_link.calls.ts";
-import { isFolder } from "@/src/model/data/task_data.ts";
 import { hasSchedule } from "@/src/model/services/schedule_labels.ts";
 import { wantsNoTasks } from "@/src/model/services/stopped.ts";
 import { beginWith, type JobKind } from "@/src/roles/manager/job_runner.ts";
@@ -26,6 +23,7 @@ import { sourceOfBackup } from "../../making/core/clone_sources.ts";
 import { draftClone } from "../../making/core/draft_clone.ts";
 import { createServices, stageClone } from "../../making/leader/clone_steps.ts";
 import {
+  countsOf,
   failed,
   interrupted,
   type NamedSurvey,
@@ -194,7 +192,7 @@ async function judge(run: Proof, { record, restored, doubt }: Started): Promise<
   }
   return objectionToContent({ restored, started, servers, checked }) ?? doubt ?? {
     Outcome: "proven",
-    ...countsOf(jobOf(run)),
+    ...countsOf(restored),
     ReadyMs: Math.max(0, readyMs - run.startMs),
     ...(record.State.Version && { StackVersion: record.State.Version.Number }),
     ...(checks.length > 0 && { HasOwnCheck: true }),
@@ -210,10 +208,4 @@ async function checkServices(run: Proof, { Stack, State }: StackRecord): Promise
     services: State.Services.map(({ Name }) => keyOf(Stack, Name)),
     hasStartedBefore: provenVersion !== undefined && provenVersion === State.Version?.Number,
   }));
-}
-
-function countsOf({ Parts }: ProofJob): Pick<Verdict, "Volumes" | "Folders"> {
-  const names = namesOf(dataParts(Parts));
-  const Folders = names.filter(isFolder).length;
-  return { Volumes: names.length - Folders, Folders };
 }
