@@ -76,8 +76,10 @@ export const verb = defineVerb({
   },
 });
 
-const isAffected = (plan: AppFailoverPlan): boolean =>
-  plan.Kind === "no-data" ? plan.IsAffected : plan.Kind !== "not-lost";
+function isAffected(plan: AppFailoverPlan): boolean {
+  if (plan.Kind === "no-data") return plan.IsAffected;
+  return plan.Kind !== "not-lost" || plan.ShuttingDown !== undefined;
+}
 
 function planOf(plans: FailoverPlans["Apps"], name: string): AppFailoverPlan {
   const plan = plans.find(({ App }) => App === name);

@@ -1,8 +1,9 @@
 /** What `fleet stack failover` says before and after it takes apps over. */
 import { shellWord } from "@/src/base/shell_words.ts";
-import type {
-  AppFailoverPlan,
-  LeaderState,
+import {
+  type AppFailoverPlan,
+  type LeaderState,
+  shutdownText,
 } from "@/src/features/volumes/standby/failover_plan.model.ts";
 import { withCause } from "@/src/base/errors.ts";
 
@@ -20,9 +21,11 @@ export function obstacleText(plan: AppFailoverPlan, leader: LeaderState): string
     return `${App} is not on the lost machine`;
   }
   if (plan.Kind !== "not-lost") return undefined;
-  const where = `${App} has its data on ${plan.Nodes.join(", ")}, which is not lost`;
-  if (!hasLeader) return where;
-  return `${where}: use fleet stack move, or try again in a minute if the machine has just died`;
+  const where = `${App} has its data on ${plan.Nodes.join(", ")}`;
+  if (!hasLeader) return `${where}, which is not lost`;
+  return shutdownText(plan) ??
+    `${where}, which does not count as lost: use fleet stack move if the machine works, ` +
+      "or else try again once fleet node ls shows it as Down";
 }
 
 export function aloneLines({ Own, Lost }: OneOfTwo): string[] {

@@ -1,7 +1,9 @@
 /** The dialogs of a failover: one starts it, and one ends its notice. */
 import {
+  type AppFailoverPlan,
   type FailoverPlans,
   planLines,
+  shutdownText,
 } from "@/src/features/volumes/standby/failover_plan.model.ts";
 import { getJson, send } from "../api.ts";
 import { ago, inLocalTime } from "../format.ts";
@@ -12,6 +14,11 @@ const PLAN_EVERY_MS = 2_000;
 
 const ageOf = (time: string): string => `${ago(Date.parse(time))} ago`;
 
+function obstacleOf(plan: AppFailoverPlan): string {
+  if (plan.Kind === "refused") return plan.Reason;
+  return shutdownText(plan) ?? `${plan.App} has no data on a machine that counts as lost.`;
+}
+
 export function FailOver({ app }: { app: string }) {
   const load = async (signal: AbortSignal) => {
     const { Apps } = await getJson<FailoverPlans>("/api/fleet/failovers", signal);
@@ -20,14 +27,13 @@ export function FailOver({ app }: { app: string }) {
   const loaded = useLoaded(app, load, PLAN_EVERY_MS);
   const plan = loaded.kind === "there" ? loaded.value : undefined;
   const isPossible = plan?.Kind === "from-copies";
-  const obstacle = plan?.Kind === "refused" ? plan.Reason : `${app} has no data on a lost machine.`;
   return (
     <Dialog
       title={`Start ${app} from its standby`}
       confirm="Fail over"
       danger
       wide
-      missing={isPossible ? "" : plan ? obstacle : "There is no plan yet."}
+      missing={isPossible ? "" : plan ? obstacleOf(plan) : "There is no plan yet."}
       onClose={() => backTo(`#/stack/${app}`)}
       onConfirm={() => send("POST", `/api/fleet/stacks/${app}/failover`)}
     >

@@ -47,7 +47,7 @@ Deno.test("of two managers, the survivor takes an app and its project over", (t)
     const h2 = server.host("h2");
     await untilManagers(h1, 2);
     await deployShop(h1);
-    assert.match((await h2.try("fleet stack failover -y shop")).stderr, /which is not lost/);
+    assert.match((await h2.try("fleet stack failover -y shop")).stderr, /does not count as lost/);
     await h1.labHost.crash();
 
     await t.step("a checkout needs no leader", async () => {

@@ -1,5 +1,6 @@
 /** `fleet stack failover`. `tests/lab/home/two_machines_test.ts` has it on real engines. */
 import assert from "node:assert/strict";
+import { obstacleText } from "@/cli/stack/failover_texts.ts";
 import { waitsForData } from "@/src/core/data/waits/reasons.ts";
 import { nextTaskOf } from "@/src/core/data/location/task_data.ts";
 import { failoverPlans } from "@/src/features/volumes/standby/core/failover_plans.ts";
@@ -78,4 +79,16 @@ Deno.test("only the survivor of exactly two managers plans without a leader", as
   assert.equal(plans("node3").Apps[0]!.Kind, "from-copies");
   assert.equal(plans("node2", "node3").Leader.Kind, "missing");
   assert.equal(plans("node2", "node3").Apps[0]!.Kind, "not-lost");
+});
+
+Deno.test("the plan names a node that shuts down and does not count as down yet", async () => {
+  using world = await stackDataWorld();
+  world.change("node3", () => ({ Stopping: "shutdown" as const }));
+  const plan = await planOf(world);
+  assert.deepEqual(plan.ShuttingDown, ["h3"]);
+  assert.equal(
+    obstacleText(plan, { Kind: "present" }),
+    "shop has data on h3, which is shutting down and may still make its last copy: " +
+      "try again once fleet node ls shows it as Down",
+  );
 });

@@ -17,7 +17,12 @@ export type AppFailoverPlan =
   & (
     /** `IsAffected` says that some of its tasks are on a lost node, or have none yet. */
     | { readonly Kind: "no-data"; readonly IsAffected: boolean }
-    | { readonly Kind: "not-lost"; readonly Nodes: readonly string[] }
+    | {
+      readonly Kind: "not-lost";
+      readonly Nodes: readonly string[];
+      /** Those of `Nodes` that have announced a shutdown, if there are any. */
+      readonly ShuttingDown?: readonly string[];
+    }
     | { readonly Kind: "refused"; readonly Reason: string }
     | {
       readonly Kind: "from-copies";
@@ -54,4 +59,12 @@ export function planLines(plan: AppFailoverPlan, ageOf: (time: string) => string
       : `  It loses what was written on ${From} after that. Those writes stay on that machine's disk.`,
   ]);
   return [...copies, ...plan.Warnings.map((warning) => `  WARNING: ${warning}`)];
+}
+
+/** Why the app must wait for its failover; undefined unless a node with its data shuts down. */
+export function shutdownText(plan: AppFailoverPlan): string | undefined {
+  if (plan.Kind !== "not-lost" || !plan.ShuttingDown) return undefined;
+  const nodes = plan.ShuttingDown.join(", ");
+  return `${plan.App} has data on ${nodes}, which is shutting down and may still make its last ` +
+    "copy: try again once fleet node ls shows it as Down";
 }

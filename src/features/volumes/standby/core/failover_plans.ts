@@ -71,7 +71,7 @@ export function failoverPlan(view: View, App: string, moment: Moment): AppFailov
     case "no-data":
       return { App, Kind: "no-data", IsAffected: hasLostTasks(view, App, moment) };
     case "not-lost":
-      return { App, Kind: "not-lost", Nodes: failover.nodeIds.map((id) => nameOfNode(view, id)) };
+      return planWithoutLoss(view, App, failover.nodeIds);
     case "no-copy":
       return { App, Kind: "refused", Reason: noCopyText(view, App, failover) };
     case "no-fit":
@@ -79,6 +79,17 @@ export function failoverPlan(view: View, App: string, moment: Moment): AppFailov
     case "possible":
       return planFromCopies(view, App, failover.sets, moment);
   }
+}
+
+function planWithoutLoss(view: View, App: string, nodeIds: readonly string[]): AppFailoverPlan {
+  const nameOf = (id: string) => nameOfNode(view, id);
+  const shuttingDown = nodeIds.filter((id) => view.get("node", id)?.Stopping === "shutdown");
+  return {
+    App,
+    Kind: "not-lost",
+    Nodes: nodeIds.map(nameOf),
+    ...(shuttingDown.length > 0 && { ShuttingDown: shuttingDown.map(nameOf) }),
+  };
 }
 
 function planFromCopies(
