@@ -27,7 +27,7 @@ export const stacksKey = (store: Store): string =>
   ].map(({ id, v }) => `${id} ${v}`).join();
 
 /** The newest version whose deployment was not aborted. */
-export const currentFile = (stack: StackRow | undefined): StackVersion | undefined =>
+export const currentFile = (stack: Pick<StackRow, "kept"> | undefined): StackVersion | undefined =>
   stack?.kept?.Versions.find(({ Result }) => Result !== "aborted");
 
 /** All stacks, sorted by name. */

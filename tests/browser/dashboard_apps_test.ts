@@ -6,6 +6,7 @@ import { fromRoot } from "@/scripts/run.ts";
 import { ALL_STACKS, NEVER } from "@/src/features/backups/records/model/stack_backup.ts";
 import { noteEdit } from "@/src/features/stacks/versions/core/edits.ts";
 import { advance } from "@/src/features/stacks/deploy/core/deployment_step.ts";
+import { draftKeyOf } from "@/ui/draft.ts";
 import { violations } from "./support/accessibility.ts";
 import { launchBrowser, newPage } from "./support/browser.ts";
 import { openLoaded, pageWorld } from "./support/page_world.ts";
@@ -206,6 +207,23 @@ Deno.test("the dashboard shows apps truthfully, at every width", async (t) => {
       const { Labels, TaskTemplate } = notes().Spec;
       assert.equal(Labels?.["fleet.domain"], "notes.lan:80 more.lan:80");
       assert.deepEqual(TaskTemplate?.ContainerSpec?.Env, ["MODE=fast", "PASSWORD=tulip"]);
+    });
+
+    await t.step("a domain goes to the file although the page's list lacks the stack", async () => {
+      await page.route("**/api/fleet/stacks", (route) => route.fulfill({ json: [] }));
+      await openLoaded(page, world, "#/domains");
+      await page.reload();
+      await page.click("text=Add a domain…");
+      await page.selectOption("dialog select", { label: "notes_web" });
+      await page.fill("dialog input >> nth=0", "late.lan:80");
+      await page.unroute("**/api/fleet/stacks");
+      await confirm();
+      await closed();
+      assert.doesNotMatch(notes().Spec.Labels!["fleet.domain"]!, /late.lan/);
+      await page.reload();
+      await see("[data-plan]:has-text('late.lan')");
+      await openLoaded(page, world, "#/domains");
+      await page.evaluate((key) => sessionStorage.removeItem(key), draftKeyOf("notes", ""));
     });
 
     await t.step("the protection that a removed app has left is ended by name", async () => {

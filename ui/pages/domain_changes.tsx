@@ -2,7 +2,10 @@
 import type { ServiceRow } from "@/src/api/ui/rows.ts";
 import type { DomainChange, DomainRequest } from "@/src/features/domains/model/domain_change.ts";
 import type { ListedDomain } from "@/src/features/domains/model/listed_domain.ts";
-import type { StackVersion } from "@/src/features/stacks/overview/listed_stack.model.ts";
+import type {
+  ListedStack,
+  StackVersion,
+} from "@/src/features/stacks/overview/listed_stack.model.ts";
 import { withOwnLabel } from "@/src/model/labels/own_labels.ts";
 import { PROXY_NAME } from "@/src/model/domains/proxy_folder.ts";
 import type { StackProject } from "@/src/model/stacks/stack_project.ts";
@@ -19,13 +22,20 @@ const LOGINS_LABEL = "fleet.domain.logins";
 
 /** A stack gets the change in its compose file, because a deployment would undo a bare label. */
 function useChange(service: ServiceRow | undefined) {
-  const kept = currentFile(useStacks().find((one) => one.name === service?.stack));
+  const hasFile = currentFile(useStacks().find((one) => one.name === service?.stack));
   const apply = async (request: Omit<DomainRequest, "ServiceID">) => {
     const body = { ...request, ServiceID: service!.id };
     const change = await send<DomainChange>("POST", "/api/fleet/domains/plan", body);
+    const kept = await readCurrentFile(service!.stack);
     return await (kept ? changeFile(service!, change, kept) : changeLabels(service!, change));
   };
-  return { apply, review: kept && "Review the change" };
+  return { apply, review: hasFile && "Review the change" };
+}
+
+/** Asks the manager, because the page's list of stacks can lag behind its services. */
+async function readCurrentFile(stack: string): Promise<StackVersion | undefined> {
+  const stacks = await getJson<ListedStack[]>("/api/fleet/stacks");
+  return currentFile({ kept: stacks.find(({ Name }) => Name === stack) });
 }
 
 /** Without `domain`, the dialog adds one. */
