@@ -2,7 +2,7 @@
 import type { Volume } from "../../model/data/volume.ts";
 import { timeMs, timeText } from "../../model/meta.ts";
 import { isAwaited, type Node, nodeName } from "../../model/nodes/node.ts";
-import type { Away, ProjectHome } from "../../model/stacks/project_home.ts";
+import type { Away, Outages, ProjectHome } from "../../model/stacks/project_home.ts";
 import type { View } from "../../model/view.ts";
 import { placeOn } from "../data/location/places.ts";
 import { projectData } from "../data/location/project_data.ts";
@@ -10,6 +10,8 @@ import { isAvailable } from "./filters.ts";
 
 /** The count of a home's losses begins again after this long without one. */
 const LOSSES_COUNT_MS = 24 * 3_600_000;
+/** The same for its shutdowns. It is shorter, so that nightly reboots do not add up. */
+const SHUTDOWNS_COUNT_MS = 2 * 3_600_000;
 
 /** What has brought a project to another node. */
 export type ArrivalCause = Away["Cause"] | "person";
@@ -27,8 +29,8 @@ export function arrivedOn(
   { nodeId, cause, nowMs }: Arrival,
 ): ProjectHome {
   if (!stored) return { NodeID: nodeId };
-  const { Away: away, Losses } = stored;
-  const sameHome = { NodeID: nodeId, ...(Losses && { Losses }) };
+  const { Away: away, Losses, Shutdowns } = stored;
+  const sameHome = { NodeID: nodeId, ...(Losses && { Losses }), ...(Shutdowns && { Shutdowns }) };
   if (nodeId === (away?.HomeID ?? stored.NodeID)) return sameHome;
   const isNamesake = away !== undefined && nodeId === homeNodeOf(view, away)?.ID;
   if (isNamesake || cause === "person") return { NodeID: nodeId };
@@ -39,7 +41,7 @@ export function arrivedOn(
   // A person has removed the home before the project left it, so there is nothing to return to.
   if (!home) return { NodeID: nodeId };
   const Away = { HomeID: home.ID, HomeName: nodeName(home), Cause: cause, Since: timeText(nowMs) };
-  if (cause === "loss") return withLoss({ ...sameHome, Away }, nowMs);
+  if (cause === "loss") return withOutage({ ...sameHome, Away }, home, nowMs);
   return { ...sameHome, Away: isAvailable({ node: home }) ? { ...Away, AwaitsDrain: true } : Away };
 }
 
@@ -97,7 +99,7 @@ export function homeNodeOf(view: View, { HomeID, HomeName = "" }: Away): Node | 
 }
 
 /**
- * Notes since when the home of a project that is away takes tasks again, and counts its losses.
+ * Notes since when the home of a project that is away takes tasks again, and counts its outages.
  * Returns `stored` itself if nothing changes.
  */
 export function withStateOfHome(view: View, stored: ProjectHome, nowMs: number): ProjectHome {
@@ -106,8 +108,8 @@ export function withStateOfHome(view: View, stored: ProjectHome, nowMs: number):
   if (!away || (home && isAwaited(home))) return stored;
   const { BackSince, AwaitsDrain, ...absence } = away;
   if (home && home.ID !== away.HomeID) {
-    // A new machine has taken the home's name. The losses were the old machine's.
-    const { Away: _away, Losses: _losses, ...atHome } = stored;
+    // A new machine has taken the home's name. The outages were the old machine's.
+    const { Away: _away, Losses: _losses, Shutdowns: _shutdowns, ...atHome } = stored;
     return home.ID === stored.NodeID
       ? atHome
       : { ...atHome, Away: { ...absence, HomeID: home.ID } };
@@ -118,11 +120,17 @@ export function withStateOfHome(view: View, stored: ProjectHome, nowMs: number):
   }
   if (!BackSince && !AwaitsDrain) return stored;
   const waiting = { ...stored, Away: absence };
-  return causeOfLeaving(home) === "loss" ? withLoss(waiting, nowMs) : waiting;
+  return causeOfLeaving(home) === "loss" ? withOutage(waiting, home, nowMs) : waiting;
 }
 
-function withLoss(stored: ProjectHome, nowMs: number): ProjectHome {
-  const { Count = 0, LastAt } = stored.Losses ?? {};
-  const earlier = nowMs - timeMs(LastAt) < LOSSES_COUNT_MS ? Count : 0;
-  return { ...stored, Losses: { Count: earlier + 1, LastAt: timeText(nowMs) } };
+function withOutage(stored: ProjectHome, home: Node | undefined, nowMs: number): ProjectHome {
+  if (home?.Stopping === "shutdown") {
+    return { ...stored, Shutdowns: oneMore(stored.Shutdowns, SHUTDOWNS_COUNT_MS, nowMs) };
+  }
+  return { ...stored, Losses: oneMore(stored.Losses, LOSSES_COUNT_MS, nowMs) };
+}
+
+function oneMore(outages: Outages | undefined, countMs: number, nowMs: number): Outages {
+  const earlier = outages && nowMs - timeMs(outages.LastAt) < countMs ? outages.Count : 0;
+  return { Count: earlier + 1, LastAt: timeText(nowMs) };
 }

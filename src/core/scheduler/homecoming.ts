@@ -8,7 +8,12 @@ import { timeMs } from "../../model/meta.ts";
 import { type Node, nodeName } from "../../model/nodes/node.ts";
 import { action } from "../../model/problem.ts";
 import { servicesOfProject } from "../../model/relations.ts";
-import { type Away, type ProjectHome, recordOfProject } from "../../model/stacks/project_home.ts";
+import {
+  type Away,
+  type Outages,
+  type ProjectHome,
+  recordOfProject,
+} from "../../model/stacks/project_home.ts";
 import { stuckMoveOf } from "../../model/stacks/stuck_move.ts";
 import type { View } from "../../model/view.ts";
 import { hasHandedOver } from "../data/failover/handovers.ts";
@@ -21,7 +26,9 @@ import { isAllowedOn } from "./project_home.ts";
 import { withCause } from "../../base/errors.ts";
 
 /** How long a home must be back before apps return: after its first loss, its second, and so on. */
-const STEADY_MS = [1, 4, 15, 60].map((minutes) => minutes * 60_000);
+const MINUTES_AFTER_LOSS = [1, 4, 15, 60];
+/** The same after shutdowns. An update can take some reboots, but a longer series is a fault. */
+const MINUTES_AFTER_SHUTDOWN = [1, 1, 1, 4, 15, 60];
 
 /** What brings an app back to its home. */
 export type Homecoming =
@@ -92,10 +99,16 @@ function homecomingOf(view: View, app: string, stored: ProjectHome, away: Away):
 export const mayHaveOwnWrites = (view: View, app: string, away: Away): boolean =>
   away.Cause === "loss" && !hasHandedOver(view, app, away.HomeID);
 
-/** Earlier losses do not delay the return after a drain, unless the home is lost meanwhile. */
-function steadyMs({ Losses }: ProjectHome, away: Away): number {
-  const losses = Losses && timeMs(Losses.LastAt) >= timeMs(away.Since) ? Losses.Count : 1;
-  return STEADY_MS[Math.min(losses, STEADY_MS.length) - 1]!;
+function steadyMs({ Losses, Shutdowns }: ProjectHome, away: Away): number {
+  const afterLosses = steadyMinutes(MINUTES_AFTER_LOSS, Losses, away);
+  const afterShutdowns = steadyMinutes(MINUTES_AFTER_SHUTDOWN, Shutdowns, away);
+  return Math.max(afterLosses, afterShutdowns) * 60_000;
+}
+
+/** Earlier outages delay the return only if one of their kind belongs to this absence. */
+function steadyMinutes(steps: readonly number[], outages: Outages | undefined, away: Away): number {
+  const count = outages && timeMs(outages.LastAt) >= timeMs(away.Since) ? outages.Count : 1;
+  return steps[Math.min(count, steps.length) - 1]!;
 }
 
 /** Whether services that may run at home have data on the node on which the app runs now. */

@@ -25,12 +25,18 @@ export const Away = obj({
 });
 export type Away = Infer<typeof Away>;
 
+/** How often a home has gone down in a row, and when it last did. */
+const Outages = obj({ Count: int, LastAt: str });
+export type Outages = Infer<typeof Outages>;
+
 export const ProjectHome = obj({
   /** The node on which the project runs now. Without `Away`, that is its home. */
   NodeID: str,
   Away: opt(Away),
-  /** The recent losses of the home. Each one delays the project's return more. */
-  Losses: opt(obj({ Count: int, LastAt: str })),
+  /** The recent unannounced losses of the home. Each one delays the project's return more. */
+  Losses: opt(Outages),
+  /** Its recent announced shutdowns. Only a long series of them delays the return. */
+  Shutdowns: opt(Outages),
   /** Set once the project has had data on its node. From then on, it follows the data. */
   HasData: opt(bool),
   /**

@@ -56,6 +56,17 @@ class App extends Project {
       .map(({ Severity, Sentence, WayOut }) => `${Severity}: ${Sentence} -> ${WayOut}`);
   }
 
+  /** Shuts the home down cleanly, and boots it. Returns the minutes until the app is back. */
+  async rebootHome(): Promise<number> {
+    this.updateNode("n2", (node) => ({ ...node, Stopping: "shutdown" }));
+    this.lose("n2");
+    await this.run();
+    this.updateNode("n2", ({ Stopping: _, ...node }) => node);
+    const minutes = await this.minutesUntilHome();
+    await this.run();
+    return minutes;
+  }
+
   /** The targets of the running moves, each once. */
   moves(): string {
     return [...new Set(moveJobs(this.store).map(({ To }) => To))].join();
@@ -144,6 +155,28 @@ Deno.test("each loss of the home delays the return more, until a day has passed 
     await app.run();
   }
   assert.deepEqual(minutes, [1, 4, 15, 60, 60, 1]);
+});
+
+Deno.test("three reboots in a row delay no return, and each further one delays it more", async () => {
+  const app = await App.start(WEB);
+  const minutes: number[] = [];
+  for (let reboots = 0; reboots < 7; reboots++) minutes.push(await app.rebootHome());
+  assert.deepEqual(minutes, [1, 1, 1, 4, 15, 60, 60]);
+  await app.advance(2 * 60 * MINUTE_MS);
+  assert.equal(await app.rebootHome(), 1);
+});
+
+Deno.test("reboots and power cuts do not delay each other's returns", async () => {
+  const app = await App.start(WEB);
+  const minutes: number[] = [];
+  for (let rounds = 0; rounds < 2; rounds++) {
+    app.lose("n2");
+    await app.run();
+    minutes.push(await app.minutesUntilHome());
+    await app.run();
+    minutes.push(await app.rebootHome());
+  }
+  assert.deepEqual(minutes, [1, 1, 4, 1]);
 });
 
 Deno.test("a loss counts while the app is away too, and a change of leader is none", async () => {

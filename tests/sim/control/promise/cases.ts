@@ -138,6 +138,7 @@ export const CASES: Readonly<Record<string, Partial<PromiseOptions>>> = {
     length: 2,
     events: ["reboot"],
   },
+  "an app returns quickly after each of three reboots": { events: ["three reboots"] },
   "an app does not return to data that has changed": { events: ["reboot, and a write at home"] },
   "an app does not return after a later failover that has lost writes": {
     machines: 5,

@@ -13,7 +13,7 @@ import {
   type Promised,
   promisesAbout,
 } from "./promises.ts";
-import { reboot, rebootAndPowerCut, rebootAndWrite } from "./reboots.ts";
+import { reboot, rebootAndPowerCut, rebootAndWrite, rebootThreeTimes } from "./reboots.ts";
 import { followAdvice, replaceMachine } from "./repair.ts";
 import type { World } from "./world.ts";
 import { updateJobOf } from "@/src/features/updates/job/model/update.ts";
@@ -53,6 +53,7 @@ export const EVENTS: Readonly<Record<string, Event>> = {
   "boot without a volume": { weight: 0, happen: bootWithoutVolume },
   "shutdown": { weight: 3, meetsJobs: true, happen: shutdown },
   "reboot": { weight: 0, happen: reboot },
+  "three reboots": { weight: 0, happen: rebootThreeTimes },
   "reboot, and a write at home": { weight: 0, happen: rebootAndWrite },
   "reboot, and a power cut of the standby": { weight: 0, happen: rebootAndPowerCut },
   "drain": { weight: 2, meetsJobs: true, happen: drain },

@@ -8,6 +8,8 @@ import type { World } from "./world.ts";
 const LEAVES_MS = 8_000;
 /** It covers every try of a return, also after a second loss. */
 const RETURNS_MS = 15 * 60_000;
+/** A shutdown, a boot, the minute for which the home must be back, and the move. */
+const QUICK_RETURN_MS = 3 * 60_000;
 
 const placeOfApp = (world: World): string => machinesOf(world, world.options.apps[0]!).join();
 
@@ -33,6 +35,17 @@ export async function reboot(person: Person): Promise<void> {
   );
   const told = (await person.problems()).find(({ Failover }) => Failover);
   world.expect(!told, `a problem is left: ${told?.Sentence}`);
+}
+
+export async function rebootThreeTimes(person: Person): Promise<void> {
+  const { time } = person.world;
+  for (let reboots = 1; reboots <= 3; reboots++) {
+    const startMs = time.now();
+    await reboot(person);
+    const tookMs = time.now() - startMs;
+    person.world.expect(tookMs < QUICK_RETURN_MS, `reboot ${reboots} has taken ${tookMs} ms`);
+    await person.world.pass(2 * 60_000);
+  }
 }
 
 export async function rebootAndWrite(person: Person): Promise<void> {
