@@ -1,4 +1,5 @@
 /** Small disks with ext4 that can lose their power. `withFolder` unmounts them. */
+import { MeasuredCommand } from "@/src/adapters/host/progress.ts";
 import { must } from "@/src/adapters/lab_hosts/process.ts";
 import { DROP_WRITES } from "./drop_writes.ts";
 import { until } from "./until.ts";
@@ -51,4 +52,14 @@ export async function addThinDisk(folder: string): Promise<ThinDisk> {
     mountAgain: () => sh(`umount "$0"; ${mount}`),
     [Symbol.asyncDispose]: async () => void await sh('umount --lazy "$0" "$0.pool"'),
   };
+}
+
+/** Until it is disposed, another program flushes the disk just before each of fleet's flushes. */
+export function hearingFirst(folder: string): Disposable {
+  const { output } = MeasuredCommand.prototype;
+  MeasuredCommand.prototype.output = async function (this: MeasuredCommand) {
+    await must(["sh", "-c", 'sync -f "$0" || true', folder]);
+    return await output.call(this);
+  };
+  return { [Symbol.dispose]: () => void (MeasuredCommand.prototype.output = output) };
 }

@@ -6,7 +6,7 @@ import { basename, dirname, relative } from "node:path";
 import { FleetError } from "@/src/base/errors.ts";
 import { isInside } from "@/src/model/data/task_data.ts";
 import type { BytePath } from "@/src/features/volumes/disks/adapters/byte_paths.ts";
-import { flush } from "@/src/features/volumes/disks/adapters/folders.ts";
+import { writeAndFlush } from "@/src/features/volumes/disks/adapters/written_disks.ts";
 import { planChangedAside } from "@/src/features/volumes/replace/adapters/old_data.ts";
 import { OpenFolder } from "@/src/features/volumes/disks/adapters/open_folder.ts";
 import {
@@ -70,9 +70,9 @@ export async function putFiles(swaps: Swaps, job: PutJob, signal: AbortSignal): 
   const parent = workParentWithRoom(ownFolder, job);
   const record = swaps.open(ownFolder);
   try {
-    const fetchedRoot = await job.fetch(addWork(record, newWorkPath(parent)));
+    const work = addWork(record, newWorkPath(parent));
     // A file must be on the disk before it gets its name.
-    await flush(parent);
+    const fetchedRoot = await writeAndFlush([work], () => job.fetch(work));
     return await merge(job, { ownFolder, record, parent }, fetchedRoot, signal);
   } finally {
     await swaps.close(record);
@@ -153,9 +153,10 @@ async function merge(
     signal,
   });
   const rootFacts = fetched.factsOf(".")!;
-  await writer.apply({ fetched, present, names: [] }, changes);
-  if (inner === "" && hasTimes) present.takeFacts(rootFacts, fetched);
-  await flush(root);
+  await writeAndFlush([root], async () => {
+    await writer.apply({ fetched, present, names: [] }, changes);
+    if (inner === "" && hasTimes) present.takeFacts(rootFacts, fetched);
+  });
   return {
     ...planner.counts,
     ...(aside && { AsideIn: aside.tree, KeptID: aside.id }),

@@ -1,5 +1,6 @@
 /** Single files of a backup, with the real restic on real disks. */
 import assert from "node:assert/strict";
+import { addThinDisk, hearingFirst } from "@/tests/support/loop_disks.ts";
 import { needing } from "@/tests/support/needs.ts";
 import { replacingNode } from "@/tests/support/replacing_node.ts";
 import { saveArchive } from "@/src/adapters/host/save_archive.ts";
@@ -18,6 +19,10 @@ const FILES = `mkdir -p data/a/deep outside; echo one >data/a/one; echo two >dat
 /** A node whose folders `names` are in a backup. */
 async function savedNode(setUp: string, names = ["data"]) {
   const node = await replacingNode(setUp);
+  return await withBackup(node, names);
+}
+
+async function withBackup(node: Awaited<ReturnType<typeof replacingNode>>, names: string[]) {
   const { access, parts } = await node.repository(...names);
   const restic = new Restic(access!, `${node.disk}/../cache`);
   const folders = parts.map(({ name }) => name);
@@ -329,3 +334,19 @@ test("a restored path leaves another app's folder in it as it is", async () => {
   assert.equal((await node.put("/a", { spared: ["/a/deep"] })).Added, 1);
   assert.equal(await node.print("data/a/deep"), theirs);
 });
+
+needing("mount rights", "restic", "mkfs.ext4").test(
+  "a file stays if the disk loses its saved version, whoever hears of that first",
+  async () => {
+    await using disks = await replacingNode("");
+    await using thin = await addThinDisk(`${disks.disk}/thin`);
+    await disks.sh("mkdir thin/data; head -c 6M /dev/urandom >thin/data/table");
+    const node = await withBackup(disks, ["thin/data"]);
+    await node.sh("echo newer >>thin/data/table; sync -f thin");
+    const before = await node.print("thin/data");
+    await thin.exhaust();
+    using _ = hearingFirst(`${node.disk}/thin`);
+    await assert.rejects(node.put("/table", { name: "thin/data" }), /is not on the disk/);
+    assert.equal(await node.print("thin/data"), before);
+  },
+);

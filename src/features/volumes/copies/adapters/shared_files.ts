@@ -13,6 +13,7 @@ import { keyOf } from "../../disks/adapters/own_folder.ts";
 import { roomAt } from "../../disks/adapters/path_facts.ts";
 import { amendNote, type Aside, listAside, timeOfAside } from "../../set_aside/adapters/entries.ts";
 import { copyPaths } from "../../disks/adapters/copy_at_rest.ts";
+import { writeAndFlush } from "../../disks/adapters/written_disks.ts";
 import { clonesIn } from "../../disks/adapters/clone_trial.ts";
 import { DATABASE_FILE, MAYBE_DATABASE } from "../../inventory/adapters/data_traits.ts";
 import {
@@ -176,8 +177,7 @@ async function replaceByCopies(
   await removeTree(scratch);
   await Deno.mkdir(scratch, { recursive: true, mode: 0o700 });
   try {
-    await copyPaths(paths, scratch, signal);
-    await flush(scratch);
+    await writeAndFlush([scratch], () => copyPaths(paths, scratch, signal));
     for (const [folder, files] of Map.groupBy(paths, (path) => dirname(path))) {
       const before = await statusOf(folder);
       for (const path of files) {

@@ -1,10 +1,12 @@
 /** Finds out whether a file system can clone files (reflinks). */
 import { MeasuredCommand } from "@/src/adapters/host/progress.ts";
 import { discardTree } from "./folders.ts";
+import { hasOldZfs } from "./old_zfs.ts";
 import { makeWorkFolder, newWorkPath } from "./work_folders.ts";
 
 /** Tries that with a small file, in a work folder inside `parent`. */
 export async function clonesIn(parent: string): Promise<boolean> {
+  if (hasOldZfs()) return false;
   const trial = newWorkPath(parent);
   try {
     makeWorkFolder(trial);

@@ -5,14 +5,14 @@
 import { isOnPath, machineFamily, missingOf } from "@/src/base/installed.ts";
 import { installCommand, PROGRAMS } from "@/src/base/programs.ts";
 import { shellWord } from "@/src/base/shell_words.ts";
-import { mayReportFalseHoles } from "./false_holes.ts";
+import { hasOldZfs } from "./old_zfs.ts";
 import { RSYNC_ATTRIBUTE_FILTERS } from "./location_attributes.ts";
 
-/** The answers of `isGnu`, with at most one entry for each of its four programs. */
+/** The answers of `isGnu`, with at most one entry for each of its three programs. */
 const isGnuByProgram = new Map<string, boolean>();
 
 /** Whether this machine's program comes from GNU's coreutils. */
-export async function isGnu(program: "cp" | "mv" | "sync" | "timeout"): Promise<boolean> {
+export async function isGnu(program: "cp" | "sync" | "timeout"): Promise<boolean> {
   if (!isGnuByProgram.has(program)) {
     const { stdout } = await new Deno.Command(program, { args: ["--version"] }).output();
     isGnuByProgram.set(program, new TextDecoder().decode(stdout).includes("(GNU coreutils)"));
@@ -20,13 +20,15 @@ export async function isGnu(program: "cp" | "mv" | "sync" | "timeout"): Promise<
   return isGnuByProgram.get(program)!;
 }
 
-/** GNU's programs skip what the file system calls a hole. rsync reads every byte. */
-async function copiesExactly(program: "cp" | "mv"): Promise<boolean> {
-  if (mayReportFalseHoles() && isOnPath("rsync")) return false;
-  return await isGnu(program);
+/** GNU's `cp` skips what the file system calls a hole. rsync reads every byte. */
+async function cpCopiesExactly(): Promise<boolean> {
+  if (hasOldZfs() && isOnPath("rsync")) return false;
+  return await isGnu("cp");
 }
 
-export const hasGnuCopies = async (): Promise<boolean> => await isGnu("cp") && await isGnu("mv");
+const cloneOption = (): string => hasOldZfs() ? "--reflink=never" : "--reflink=auto";
+
+export const hasGnuCopies = (): Promise<boolean> => isGnu("cp");
 
 /**
  * Why this machine cannot put moved or copied data in its place; undefined if it can.
@@ -37,7 +39,7 @@ export function copyProblem(
   folders?: readonly string[],
 ): string | undefined {
   const missing = missingOf(PROGRAMS.filter(({ name }) => name === "rsync"), folders);
-  if (missing.length === 0 || (machine.hasGnuCopies && !mayReportFalseHoles())) return undefined;
+  if (missing.length === 0 || (machine.hasGnuCopies && !hasOldZfs())) return undefined;
   const cause = machine.hasGnuCopies ? "its old ZFS" : "its cp, which is not GNU's,";
   return `${cause} needs rsync for exact copies: ${installCommand(missing, machineFamily())}`;
 }
@@ -65,22 +67,26 @@ const RSYNC_SCRIPT = 'end=; [ -L "$1" ] || [ ! -d "$1" ] || end=/; ' +
  * The last `sh` after a script is its `$0`, so that the two paths become `$1` and `$2`.
  */
 export const copyCommand = async (): Promise<string[]> =>
-  await copiesExactly("cp")
-    ? ["cp", "-a", "-T", "--reflink=auto", "--"]
+  await cpCopiesExactly()
+    ? ["cp", "-a", "-T", cloneOption(), "--"]
     : ["sh", "-c", RSYNC_SCRIPT, "sh"];
 
 /**
- * A command that moves. The caller appends two absolute paths, which can be on different file
- * systems.
+ * A command that moves between file systems. The caller appends two absolute paths. Unlike `mv`,
+ * it deletes the original only once the copy is on the disk. It flushes each file by itself,
+ * because a flush of the whole disk for each moved file would take too long.
  */
-export const moveCommand = async (): Promise<string[]> =>
-  await copiesExactly("mv")
-    ? ["mv", "-fT", "--"]
-    : ["sh", "-ec", `rm -fd -- "$2"; ${RSYNC_SCRIPT}; rm -rf -- "$1"`, "sh"];
+export async function moveCommand(): Promise<string[]> {
+  const copy = `${(await copyCommand()).map(shellWord).join(" ")} "$1" "$2"`;
+  const flush = 'find "$2" -type f -exec sync {} +';
+  const script = `rm -fd -- "$2"
+    if ${copy} && ${flush}; then rm -rf -- "$1"; else rm -rf -- "$2"; exit 1; fi`;
+  return ["sh", "-ec", script, "sh"];
+}
 
 /** A command that copies the relative paths on standard input to the same paths below `root`. */
 export async function copyListCommand(root: string): Promise<string[]> {
-  if (!await copiesExactly("cp")) {
+  if (!await cpCopiesExactly()) {
     return [...RSYNC, "--recursive", "--from0", "--files-from=-", ".", root];
   }
   // A cancellation must reach `cp`, but `xargs` does not pass signals on. GNU's `timeout` does, and
@@ -89,5 +95,5 @@ export async function copyListCommand(root: string): Promise<string[]> {
   const forAllPaths = await isGnu("timeout")
     ? ["timeout", "0", "xargs", "-0"]
     : ["xargs", "-0", "setpriv", "--pdeathsig", "TERM"];
-  return [...forAllPaths, "cp", "-a", "--parents", "--reflink=auto", "-t", root, "--"];
+  return [...forAllPaths, "cp", "-a", "--parents", cloneOption(), "-t", root, "--"];
 }

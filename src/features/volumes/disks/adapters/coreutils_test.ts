@@ -31,7 +31,7 @@ test("copies and moves are exact without GNU's coreutils", () =>
     }
   }));
 
-Deno.test("moves and copies need rsync only where cp and mv cannot copy exactly", () => {
+Deno.test("moves and copies need rsync only where cp cannot copy exactly", () => {
   const withoutRsync: string[] = [];
   assert.equal(copyProblem({ hasGnuCopies: true }, withoutRsync), undefined);
   assert.match(

@@ -67,7 +67,10 @@ export function mayHaveData(path: string): boolean {
 export const namesIn = (folder: string): string[] =>
   exists(folder) ? [...Deno.readDirSync(folder)].map(({ name }) => name) : [];
 
-/** Writes everything on a folder's file system to the disk. */
+/**
+ * Writes everything on a folder's file system to the disk. It can miss an earlier write error, so
+ * new files need `writeAndFlush` of `written_disks.ts`.
+ */
 export async function flush(folder: string): Promise<void> {
   await flushFileSystem(folder);
   await flushBelowFuse(folder);

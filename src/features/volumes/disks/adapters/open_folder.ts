@@ -189,18 +189,18 @@ export class OpenFolder extends OpenEntry {
     return new OpenEntry(fd, `${this.path}/${name}`);
   }
 
-  /** Runs `mv` on the descriptors. The names pass through xargs, because they need not be UTF-8. */
+  /** Works on the descriptors. The names pass through xargs, because they need not be UTF-8. */
   async #moveByCopy(name: BytePath, to: OpenFolder, newName: BytePath): Promise<void> {
     const args = ["-0", ...await moveCommand()];
-    const mv = new MeasuredCommand("xargs", { args, stdin: "piped", stderr: "piped" }).spawn();
+    const move = new MeasuredCommand("xargs", { args, stdin: "piped", stderr: "piped" }).spawn();
     // In the child, `/proc/self` is not the agent.
     const fds = `/proc/${Deno.readLinkSync("/proc/self")}/fd`;
     const paths = cText(`${fds}/${this.fd}/${name}\0${fds}/${to.fd}/${newName}`);
-    await ReadableStream.from([paths]).pipeTo(mv.stdin);
-    const { success, stderr } = await outputOf(mv);
+    await ReadableStream.from([paths]).pipeTo(move.stdin);
+    const { success, stderr } = await outputOf(move);
     if (success) return;
     const firstLine = Buffer.from(stderr).toString().split("\n")[0]!;
-    // mv's message ends with the reason. The rest names paths in `/proc`, which help nobody.
+    // The message ends with the reason. The rest names paths in `/proc`, which help nobody.
     throw this.failure(firstLine.split(": ").at(-1)!, name);
   }
 }

@@ -4,6 +4,7 @@
  */
 import { bytePath } from "./byte_paths.ts";
 import { notOnDisk } from "./flushes.ts";
+import { flush } from "./folders.ts";
 import { AT_FDCWD, cText, libc, libcInThread, OPEN } from "./libc.ts";
 
 /** The file systems of some folders. It must be made before the first write. */
@@ -29,4 +30,20 @@ export class WrittenDisks {
       if (await libcInThread.syncfs(fd) !== 0) throw notOnDisk(folder);
     }
   }
+}
+
+/**
+ * Returns the result of `write` once its changes on the folders' file systems are on the disk.
+ * @throws FleetError unavailable otherwise. The caller must then discard the new files, because
+ * the cache still shows what the disk has lost.
+ */
+export async function writeAndFlush<T>(
+  folders: readonly string[],
+  write: () => Promise<T>,
+): Promise<T> {
+  using disks = new WrittenDisks(folders);
+  const result = await write();
+  for (const folder of new Set(folders)) await flush(folder);
+  await disks.flush();
+  return result;
 }

@@ -5,6 +5,7 @@
  */
 import { dirname } from "node:path";
 import { exists, flush } from "../../disks/adapters/folders.ts";
+import { writeAndFlush } from "../../disks/adapters/written_disks.ts";
 import { bytePath } from "../../disks/adapters/byte_paths.ts";
 import type { Area } from "./areas.ts";
 import { type Entry, listTree } from "./entries.ts";
@@ -48,8 +49,7 @@ export async function evacuate(
 
   const work = addWork(record, newWorkPath(ownFolder));
   // Each file is copied to `work` + its absolute path.
-  await copyPaths([...stamps.keys()], work, signal);
-  await flush(work);
+  await writeAndFlush([work], () => copyPaths([...stamps.keys()], work, signal));
 
   // The copy of an inner area must leave the copy of the outer area first.
   const innerFirst = plans.toSorted((a, b) => b.area.path.length - a.area.path.length);

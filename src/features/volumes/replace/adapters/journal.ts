@@ -3,6 +3,7 @@ import { dirname } from "node:path";
 import { syncDirectory } from "@/src/adapters/host/replace_file.ts";
 import { exists, flush } from "../../disks/adapters/folders.ts";
 import { readNote, writeNote } from "../../disks/adapters/own_folder.ts";
+import { writeAndFlush } from "../../disks/adapters/written_disks.ts";
 import type { Area } from "./areas.ts";
 import type { Folders } from "./entries.ts";
 import type { HashSet } from "./hash_set.ts";
@@ -73,7 +74,7 @@ export const finishedJournal = (record: string): Journal | undefined =>
   readNote(`${record}/finished`);
 
 /**
- * Flushes the new data, and then writes the journal. From here on, the swap always finishes.
+ * Flushes the work folders, and then writes the journal. From here on, the swap always finishes.
  * @param staying for each swap, the files that it leaves in place
  */
 export async function writeJournal(
@@ -83,10 +84,9 @@ export async function writeJournal(
 ): Promise<void> {
   for (const [index, { bytes }] of staying.entries()) {
     if (bytes.length === 0) continue;
-    await Deno.writeFile(`${record}/staying-${index}`, bytes);
-    await flush(record);
+    await writeAndFlush([record], () => Deno.writeFile(`${record}/staying-${index}`, bytes));
   }
-  await flushDisks(journal);
+  for (const work of workFoldersOf(journal)) await flush(work);
   syncDirectory(dirname(record));
   writeNote(`${record}/journal`, journal);
 }
@@ -107,7 +107,7 @@ export function dropLostSwaps(record: string, receipts: readonly Receipt[]): voi
 export const activeSwaps = (journal: Journal): NumberedSwap[] =>
   journal.swaps.map((swap, index) => ({ swap, index })).filter(({ swap }) => !swap.isDropped);
 
-export async function flushDisks(journal: Journal): Promise<void> {
-  const workFolders = new Set(activeSwaps(journal).map(({ swap }) => swap.work));
-  for (const work of workFolders) await flush(work);
+/** They lie on all disks that the journal changes. */
+export function workFoldersOf(journal: Journal): string[] {
+  return [...new Set(activeSwaps(journal).map(({ swap }) => swap.work))];
 }

@@ -13,15 +13,9 @@ import {
 } from "../../set_aside/adapters/entries.ts";
 import { keepEmptyData } from "../../set_aside/adapters/empty_data.ts";
 import { isStrictlyWithin } from "../../disks/adapters/byte_paths.ts";
+import { writeAndFlush } from "../../disks/adapters/written_disks.ts";
 import { copyTree } from "../../disks/adapters/copy_at_rest.ts";
-import {
-  discardTree,
-  exists,
-  flush,
-  isEmpty,
-  removeTree,
-  sizeOf,
-} from "../../disks/adapters/folders.ts";
+import { discardTree, exists, isEmpty, removeTree, sizeOf } from "../../disks/adapters/folders.ts";
 import { readNote, writeNote } from "../../disks/adapters/own_folder.ts";
 import type { Area } from "./areas.ts";
 import { diskOf, roomAt } from "../../disks/adapters/path_facts.ts";
@@ -157,8 +151,7 @@ async function betterParentFor(
 async function tryToCopy(tree: string, copy: string): Promise<boolean> {
   try {
     makeWorkFolder(dirname(copy));
-    await copyTree(tree, copy);
-    await flush(copy);
+    await writeAndFlush([dirname(copy)], () => copyTree(tree, copy));
     return true;
   } catch {
     await discardTree(dirname(copy));

@@ -12,8 +12,9 @@ import { OpenFolder } from "../../disks/adapters/open_folder.ts";
 import { isDirectory, makeParents } from "../../disks/adapters/path_facts.ts";
 import { makeWorkFolder } from "../../disks/adapters/work_folders.ts";
 import { bytePath } from "../../disks/adapters/byte_paths.ts";
+import { writeAndFlush } from "../../disks/adapters/written_disks.ts";
 import { moveIn, moveOut } from "./swap_entries.ts";
-import { activeSwaps, flushDisks, isLost, type Journal, type NumberedSwap } from "./journal.ts";
+import { activeSwaps, isLost, type Journal, type NumberedSwap, workFoldersOf } from "./journal.ts";
 
 /**
  * Takes all steps of the journal, and then renames it to `finished`, for the clean-up.
@@ -31,14 +32,16 @@ export async function runJournal(record: string, journal: Journal): Promise<void
   // The mark `cleared` says that all old files are out. Without it, a second attempt would take
   // new files for old ones.
   if (!exists(`${record}/cleared`)) {
-    for (const swap of swaps) await takeSourceTree(swap);
-    for (const swap of swaps) await moveOldFilesOut(record, swap);
-    await flushDisks(journal);
+    await writeAndFlush(workFoldersOf(journal), async () => {
+      for (const swap of swaps) await takeSourceTree(swap);
+      for (const swap of swaps) await moveOldFilesOut(record, swap);
+    });
     writeNote(`${record}/cleared`, true);
   }
-  for (const swap of swaps) await moveNewFilesIn(swap);
-  for (const [link, target] of Object.entries(journal.links)) ensureLink(link, target);
-  await flushDisks(journal);
+  await writeAndFlush(workFoldersOf(journal), async () => {
+    for (const swap of swaps) await moveNewFilesIn(swap);
+    for (const [link, target] of Object.entries(journal.links)) ensureLink(link, target);
+  });
   for (const { path, value } of journal.receipts) writeNote(path, value);
   Deno.renameSync(`${record}/journal`, `${record}/finished`);
   syncDirectory(record);

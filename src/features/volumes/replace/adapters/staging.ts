@@ -10,6 +10,7 @@ import type { HashSet } from "./hash_set.ts";
 import { addWork } from "./swap_records.ts";
 import { type AreaPlan, titlesOf } from "./area_plan.ts";
 import { newWorkPath, workParentFor } from "../../disks/adapters/work_folders.ts";
+import { writeAndFlush } from "../../disks/adapters/written_disks.ts";
 import { bytePath, isWithin, textPath } from "../../disks/adapters/byte_paths.ts";
 import { FetchedComparison } from "./compare_with_fetched.ts";
 import { isAbsent } from "./selection.ts";
@@ -83,10 +84,12 @@ export class Staging {
     const paths = zone.plans
       .filter((plan) => !plan.isMoved)
       .flatMap(({ area, selection }) => selection.wanted.map((path) => bytePath(area.from) + path));
+    const tree = `${zone.work}/new`;
     try {
       addWork(this.record, zone.work);
-      await Deno.mkdir(`${zone.work}/new`);
-      if (paths.length > 0) await this.source.write(paths, `${zone.work}/new`, signal);
+      await Deno.mkdir(tree);
+      if (paths.length === 0) return;
+      await writeAndFlush([zone.work], () => this.source.write(paths, tree, signal));
     } catch (error) {
       if (!messageOf(error).toLowerCase().includes(DISK_FULL.toLowerCase())) throw error;
       throw new FleetError(

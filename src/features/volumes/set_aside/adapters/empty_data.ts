@@ -3,8 +3,9 @@
  * empties them again. Each is an empty folder or file `fleet-volumes/empty/NAME@TIME`, with the
  * owner and mode of then. It has nothing to rescue or to prune, so no list shows it.
  */
+import { writeAndFlush } from "../../disks/adapters/written_disks.ts";
 import { copyTree } from "../../disks/adapters/copy_at_rest.ts";
-import { flush, namesIn, removeTree } from "../../disks/adapters/folders.ts";
+import { namesIn, removeTree } from "../../disks/adapters/folders.ts";
 import { nameOfKey } from "../../disks/adapters/own_folder.ts";
 
 /** How many are kept of each volume or folder. That is more than a stack has restores to undo. */
@@ -21,8 +22,7 @@ interface EmptyData {
 export async function keepEmptyData(ownFolder: string, entry: string, tree: string): Promise<void> {
   const store = `${ownFolder}/empty`;
   Deno.mkdirSync(store, { recursive: true, mode: 0o700 });
-  await copyTree(tree, `${store}/${entry}`);
-  await flush(store);
+  await writeAndFlush([store], () => copyTree(tree, `${store}/${entry}`));
   const [key] = entry.split("@");
   const ofSameData = namesIn(store).filter((other) => other.startsWith(`${key}@`)).sort();
   for (const oldest of ofSameData.slice(0, -MAX_KEPT)) await removeTree(`${store}/${oldest}`);

@@ -1,7 +1,7 @@
 /** An open regular file, which is read and written at given offsets. */
 import { Buffer } from "node:buffer";
 import type { BytePath } from "../../../disks/adapters/byte_paths.ts";
-import { mayReportFalseHoles } from "../../../disks/adapters/false_holes.ts";
+import { hasOldZfs } from "../../../disks/adapters/old_zfs.ts";
 import { ERRNO, libc, libcInThread } from "../../../disks/adapters/libc.ts";
 import { callsByDescriptor, readFacts, writeFacts } from "./entry_facts.ts";
 import { check } from "./failed_calls.ts";
@@ -100,7 +100,7 @@ export class OpenFile {
   /** The first run of data at or after `offset`, which can be empty. Undefined if only a hole follows. */
   dataFrom(offset: number): Range | undefined {
     const reported = this.#reportedDataFrom(offset);
-    if (reported?.start === offset || !mayReportFalseHoles()) return reported;
+    if (reported?.start === offset || !hasOldZfs()) return reported;
     const holeEnd = reported?.start ?? this.status().size;
     const end = Math.min(holeEnd, offset + CHECKED_HOLE_BYTES);
     const data = piecesOf({ start: offset, end }).find((piece) => !this.#hasOnlyZeros(piece));
@@ -133,6 +133,8 @@ export class OpenFile {
 
   /** Copies one piece to the same offset. On XFS and Btrfs, both files then share its room. */
   copyFrom(other: OpenFile, { start, end }: Range): void {
+    // ZFS clones the blocks for this call too.
+    if (hasOldZfs()) return this.readFrom(other, { start, end });
     const from = readOffset.fill(BigInt(start));
     const to = writeOffset.fill(BigInt(start));
     const count = libc.copy_file_range(other.#fd, from, this.#fd, to, BigInt(end - start), 0);
@@ -149,6 +151,7 @@ export class OpenFile {
 
   /** Makes this file a clone of the other. Returns false if the disk cannot. */
   async cloneFrom(other: OpenFile): Promise<boolean> {
+    if (hasOldZfs()) return false;
     return await libcInThread.ioctl(this.#fd, FICLONE, other.#fd) === 0;
   }
 

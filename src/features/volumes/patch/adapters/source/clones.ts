@@ -1,5 +1,5 @@
 /**
- * Keeps large files out of a freeze, on a disk that clones (XFS, Btrfs, ZFS 2.2): they are cloned in
+ * Keeps large files out of a freeze, on a disk that clones (XFS, Btrfs, new ZFS): they are cloned in
  * the freeze, and read after it. A clone has no name, so it cannot outlast its process. That
  * matters, because each write to a cloned file splits it further.
  */
