@@ -16,7 +16,7 @@ import { EXIT, InterruptedError } from "../exit_codes.ts";
 import { followJob, onChange } from "../jobs/follow.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { checkoutEntries, joined } from "./checkout_entries.ts";
-import { deploymentJob, followDeployment } from "./follow.ts";
+import { followDeployment } from "./follow.ts";
 import { stackPath } from "./follow_data.ts";
 
 export const verb = defineVerb({
@@ -98,10 +98,9 @@ async function untilMade(context: VerbContext, name: string): Promise<void> {
 async function reportStart(context: VerbContext, name: string): Promise<number> {
   const { client, print, warn } = context;
   // An app that Docker's client has deployed has no version, and so its clone has no deployment.
-  const first = await client.get<Deployment>(`${stackPath(name)}/deployments/1`).catch(
-    ignoreMissing,
-  );
-  const deployment = first && await untilJudged(context, first);
+  const readDeployment = () =>
+    client.get<Deployment>(`${stackPath(name)}/deployments/1`).catch(ignoreMissing);
+  const deployment = await readDeployment();
   const code = deployment ? await followDeployment(context, deployment, { quiet: true }) : EXIT.ok;
   const { Address, IsOpen, IsStopped } = await statusOf(context, name);
   const seal = IsOpen ? "with a way out" : "sealed";
@@ -110,23 +109,17 @@ async function reportStart(context: VerbContext, name: string): Promise<number> 
   } else if (IsStopped) {
     print(`${name} is stopped as its original was, and ${seal}: fleet up in its folder starts it`);
   } else {
-    const state = deployment ? "runs" : "is starting";
+    const state = startText(await readDeployment());
     print(printableLine(`${name} ${state}, ${seal}${Address ? `: ${Address}` : ""}`));
   }
   return code;
 }
 
-/**
- * Returns the deployment once it has failed, or has shown that all services work. A service without
- * a health check can still crash after the short wait of a plain `fleet up`, so it must be stable.
- */
-async function untilJudged(context: VerbContext, first: Deployment): Promise<Deployment> {
-  const started = await followJob(context, deploymentJob(context, first));
-  const isHealthy = started.Services.every((service) => findingIn(service)?.Result === "works");
-  if (isHealthy) return started;
-  // `ReachedAt` is the time of the lower goal.
-  const { ReachedAt: _, ...unjudged } = started;
-  return await followJob(context, deploymentJob(context, { ...unjudged, Goal: "stable" }));
+/** A service without a health check can still crash after the short wait of a plain `fleet up`. */
+function startText(deployment: Deployment | undefined): string {
+  if (!deployment) return "is starting";
+  const isHealthy = deployment.Services.every((service) => findingIn(service)?.Result === "works");
+  return isHealthy || deployment.Result === "converged" ? "runs" : "has started";
 }
 
 /**

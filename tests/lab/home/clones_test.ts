@@ -163,7 +163,7 @@ Deno.test("apps are cloned with their data", (t) =>
     await t.step("PostgreSQL and its web app are cloned under writes", async () => {
       const before = await transfers();
       const said = await h1.sh("fleet stack clone shop trial", { cwd });
-      assert.match(said, /trial runs, sealed: http.*\nIts project is in .\/trial\n$/);
+      assert.match(said, /trial (runs|has started), sealed: http.*\nIts project is in .\/trial\n$/);
       const cloned = await soundShop(h1, "trial");
       assert.ok(before <= cloned && cloned < await transfers(), `${before}, then ${cloned}`);
     });
