@@ -2,14 +2,13 @@
  * Measures the size and the births of a volume or folder, for a backup or a standby copy. A later
  * comparison shows whether data was emptied or replaced.
  */
-import { takeLines } from "@/src/adapters/host/child_output.ts";
-import { isRewrittenFile, isRewrittenFolder, LOG_PATTERNS } from "./database_logs.adapters.ts";
+import { isLogFile, isRewrittenFile, isRewrittenFolder } from "./database_logs.adapters.ts";
 import { LOST_AND_FOUND } from "../disks/adapters/folders.ts";
 import { birthOf } from "../inventory/adapters/describe_data.ts";
 import { isWorkName } from "../disks/adapters/work_folder_names.ts";
-import { MeasuredCommand } from "@/src/adapters/host/progress.ts";
 import type { Content } from "./content.model.ts";
-import { IS_WORK, literal } from "../disks/adapters/walk.ts";
+import { bytePath } from "../disks/adapters/byte_paths.ts";
+import { type Entry, walk } from "../disks/adapters/walk.ts";
 
 /** A folder with more entries at its top is not examined for their births. */
 const MAX_TOP_ENTRIES = 200;
@@ -18,50 +17,28 @@ const MAX_TOP_ENTRIES = 200;
  * contains only one folder, as in Postgres's `18/docker`.
  */
 const MAX_WRAPPERS = 4;
-/** find's arguments that skip fleet's own temporary folders. */
-const SKIP_WORK_FOLDERS = [...IS_WORK, "-prune", "-o"];
 
-/** find's arguments that print a file's size, and after it a mark if the file is a log. */
-const PRINT_SIZE = [
-  ...["(", "-false", ...LOG_PATTERNS.flatMap((pattern) => ["-o", "-name", pattern]), ")"],
-  ...["-printf", "%s log\n", "-o", "-printf", "%s\n"],
-];
+export type Sizes = Record<"bytes" | "files" | "logBytes" | "logFiles", number>;
 
-type Sizes = Record<"bytes" | "files" | "logBytes" | "logFiles", number>;
+/** Counts the plain files among the entries of a walk. */
+export class SizeCounter {
+  readonly sizes: Sizes = { bytes: 0, files: 0, logBytes: 0, logFiles: 0 };
 
-/** The sizes and the births of the data at `path`, without the paths `skipped`. */
-export async function contentOf(
-  path: string,
-  signal: AbortSignal,
-  skipped: readonly string[] = [],
-): Promise<Content> {
-  return { ...await sizesOf(path, signal, skipped), ...await birthsIn(path) };
+  add({ type, path, size }: Entry): void {
+    if (type !== "f") return;
+    this.sizes.bytes += size;
+    this.sizes.files++;
+    if (!isLogFile(path.slice(path.lastIndexOf("/") + 1))) return;
+    this.sizes.logBytes += size;
+    this.sizes.logFiles++;
+  }
 }
 
-/** Counts the files and bytes at `path`, without the paths `skipped`. */
-export async function sizesOf(
-  path: string,
-  signal: AbortSignal,
-  skipped: readonly string[] = [],
-): Promise<Sizes> {
-  const pruned = skipped.flatMap((skip) => ["-path", literal(skip), "-prune", "-o"]);
-  const find = new MeasuredCommand("find", {
-    args: [path, ...SKIP_WORK_FOLDERS, ...pruned, "-type", "f", "(", ...PRINT_SIZE, ")"],
-    env: { LC_ALL: "C" },
-    stdout: "piped",
-    stderr: "null",
-    signal,
-  }).spawn();
-  const sizes = { bytes: 0, files: 0, logBytes: 0, logFiles: 0 };
-  await takeLines("find", find, signal, (line) => {
-    const bytes = parseInt(line);
-    sizes.bytes += bytes;
-    sizes.files++;
-    if (!line.endsWith("log")) return;
-    sizes.logBytes += bytes;
-    sizes.logFiles++;
-  });
-  return sizes;
+/** Counts the files and bytes at `path`. */
+export async function sizesOf(path: string, signal: AbortSignal): Promise<Sizes> {
+  const counter = new SizeCounter();
+  await walk([bytePath(path)], { signal }, (entry) => counter.add(entry));
+  return counter.sizes;
 }
 
 /**

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { must } from "@/src/adapters/lab_hosts/process.ts";
 import { lossBetween } from "./compare_content.core.ts";
-import { contentOf } from "./data_facts.adapters.ts";
+import { birthsIn, sizesOf } from "./data_facts.adapters.ts";
 
 const { signal } = new AbortController();
 /** Waits until new files get a later time than the earlier ones, because timestamps are coarse. */
@@ -12,7 +12,7 @@ async function lossAfter(setup: string, change: string): Promise<string | undefi
   const root = await Deno.makeTempDir({ dir: "/var/tmp", prefix: "data-facts-" });
   const contentAfter = async (line: string) => {
     await must(["sh", "-ec", `mkdir -p ${root}/data; cd ${root}/data; ${LATER}; ${line}`]);
-    return await contentOf(`${root}/data`, signal);
+    return { ...await sizesOf(`${root}/data`, signal), ...await birthsIn(`${root}/data`) };
   };
   try {
     return lossBetween(await contentAfter(setup), await contentAfter(change));

@@ -2,11 +2,12 @@
  * The names of the logs and journals that databases recycle. Such a file can be far larger than its
  * database, and vanishes or shrinks once its writes are in the database's other files.
  */
+import { namePattern } from "../disks/adapters/work_folder_names.ts";
 
 const digits = (count: number): string => "[0-9]".repeat(count);
 
-/** Patterns of base names, as find reads them. */
-export const LOG_PATTERNS: readonly string[] = [
+/** Patterns of base names, as a shell reads them. */
+const LOG_PATTERNS: readonly string[] = [
   // SQLite
   "*-wal",
   "*-shm",
@@ -33,6 +34,10 @@ export const LOG_PATTERNS: readonly string[] = [
   // LevelDB and RocksDB
   `${digits(6)}.log`,
 ];
+
+const LOG_NAME = namePattern(LOG_PATTERNS);
+
+export const isLogFile = (name: string): boolean => LOG_NAME.test(name);
 
 /** Redis replaces these files when it rewrites its log, so their creation times prove nothing. */
 export const isRewrittenFile = (name: string): boolean =>

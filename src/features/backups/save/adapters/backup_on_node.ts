@@ -13,6 +13,7 @@ import { type BytePath, bytePath } from "@/src/features/volumes/disks/adapters/b
 import { touch } from "@/src/features/volumes/disks/adapters/path_calls.ts";
 import { flushAll } from "@/src/features/volumes/disks/adapters/file_systems.ts";
 import { awaitWrites } from "@/src/features/volumes/freeze/adapters/write_barrier.ts";
+import type { Watch } from "@/src/features/volumes/freeze/adapters/change_watch.ts";
 import { mountingTag, type ParentSnapshots } from "./parent_snapshots.ts";
 import { type Outcome, resticBackup, type Source, sourceOf, targetsOf } from "./restic_backup.ts";
 import { walk } from "@/src/features/volumes/disks/adapters/walk.ts";
@@ -73,6 +74,16 @@ interface ResticRun {
   readonly onError?: (line: string) => void;
 }
 
+/** Work on data that tasks use. */
+interface UsedDataWork<T> {
+  /** Returns a running watch on the data, if there is one. It spares two walks over all files. */
+  readonly watchOf: (source: Source) => Promise<Watch | undefined> | Watch | undefined;
+  readonly work: (source: Source) => Promise<T>;
+}
+
+/** Some steps also run after a cancellation, because the next backup can build on a snapshot. */
+const NEVER = new AbortController().signal;
+
 export class BackupOnNode {
   readonly backup: Backup;
   readonly node: NodeResources;
@@ -105,18 +116,22 @@ export class BackupOnNode {
    * been flushed since the last write, so the data is flushed first. A write that is under way has
    * set that time already, so `work` begins after its end.
    */
-  whileInUse<T>(work: (source: Source) => Promise<T>, signal: AbortSignal): Promise<T> {
+  whileInUse<T>({ watchOf, work }: UsedDataWork<T>, signal: AbortSignal): Promise<T> {
     // With `use`, `readAll` leaves the containers running. The empty file `mark` records the start
     // by the file system's own clock.
     return this.node.volumes.readAll(namesOf(this.backup), "use", async (folders) => {
+      const source = await this.sourceFor(folders);
+      const watch = await watchOf(source);
+      const busyPaths = () => busyPathsIn(folders, watch);
       const mark = await Deno.makeTempFile({ dir: this.node.folder, prefix: "pass-" });
       let unfinished: Iterable<BytePath> = [];
       try {
-        unfinished = await awaitWrites(folders, signal);
+        unfinished = await awaitWrites(folders, signal, { busyPaths });
         await flushAll(folders);
-        return await work(await this.sourceFor(folders));
+        return await work(source);
       } finally {
-        await touchFiles(new Set([...unfinished, ...await filesNewerThan(mark, folders)]));
+        const changed = await filesNewerThan(mark, await busyPaths());
+        await touchFiles(new Set([...unfinished, ...changed]));
         await Deno.remove(mark).catch(() => {});
       }
     }, signal);
@@ -150,15 +165,22 @@ export class BackupOnNode {
   }
 }
 
+/** The paths below which a program can have written since the start of the watch. */
+async function busyPathsIn(
+  folders: readonly string[],
+  watch: Watch | undefined,
+): Promise<readonly BytePath[]> {
+  return await watch?.busyPaths(NEVER).catch(() => undefined) ?? folders.map(bytePath);
+}
+
 /**
  * The files that were modified after the file `mark` was created. File timestamps have a resolution
  * of a few milliseconds, so a file that was written just after restic read it can look unchanged.
  */
-async function filesNewerThan(mark: string, folders: readonly string[]): Promise<BytePath[]> {
+async function filesNewerThan(mark: string, paths: readonly BytePath[]): Promise<BytePath[]> {
   const changed: BytePath[] = [];
-  // This also runs after a cancellation, because the next backup can build on this run's snapshot.
-  const options = { only: ["-type", "f", "-cnewer", mark], signal: new AbortController().signal };
-  await walk(folders.map(bytePath), options, ({ path }) => changed.push(path));
+  const options = { only: ["-type", "f", "-cnewer", mark], signal: NEVER };
+  await walk(paths, options, ({ path }) => changed.push(path));
   return changed;
 }
 

@@ -9,7 +9,7 @@ import type { LivePasses } from "./live_passes.ts";
 import { Patch } from "./patch_snapshot.ts";
 import type { Outcome, Source } from "./restic_backup.ts";
 import { type Backup, type BackupOnNode, namesOf } from "./backup_on_node.ts";
-import { checkNotEmptied, measureData } from "./measure_data.ts";
+import { checkNotEmptied, measureData, measureListed } from "./measure_data.ts";
 import { shortResticId } from "../../repository/model/restic_ids.ts";
 import { Snapshots } from "../../repository/adapters/snapshots.ts";
 import { resolve } from "node:path";
@@ -93,12 +93,15 @@ export class FinalSnapshot {
   }
 
   async #saveFrozen(): Promise<Written> {
-    const { signal } = this.#options;
+    const { passes, signal } = this.#options;
     try {
-      return await this.#onNode.whileInUse(async (source) => {
-        await using patch = await this.#maybePreparePatch(source);
-        if (patch) return await this.#saveChanges(source, patch);
-        return await this.#saveAllFiles(source);
+      return await this.#onNode.whileInUse({
+        watchOf: ({ folders }) => passes()?.watchOn(folders),
+        work: async (source) => {
+          await using patch = await this.#maybePreparePatch(source);
+          if (patch) return await this.#saveChanges(source, patch);
+          return await this.#saveAllFiles(source);
+        },
       }, signal);
     } catch (error) {
       if (signal.aborted || kindOf(error) !== "timeout") throw error;
@@ -131,9 +134,13 @@ export class FinalSnapshot {
     if (result.kind === "all-files") return { outcome: result.outcome, source, pauseMs };
     const { captured } = result;
     checkAllRead(this.#backup, source, captured.unread);
-    const { tags } = await measureData(this.#backup, source, signal);
+    const measurement = await measureListed(
+      this.#backup,
+      source,
+      (take) => patch.audit(signal, take),
+    );
     // The patch is not sound if the snapshot on which it builds is gone.
-    const { saved, isSound } = await patch.store(captured, tags, signal);
+    const { saved, isSound } = await patch.store(captured, measurement, signal);
     const outcome = { saved, unread: [] };
     this.#writes.push(Promise.resolve(outcome));
     if (isSound) return { outcome, source, pauseMs };

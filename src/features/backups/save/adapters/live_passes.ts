@@ -34,21 +34,28 @@ export class LivePasses {
   #patches = 0;
 
   /**
-   * Takes one more snapshot. `save` runs restic, and must pass on each line of its errors.
-   * `needsWatch` starts a watch even for data with few files, which otherwise gets none.
+   * Starts the watch for the next pass. `needsWatch` starts one even for data with few files, which
+   * otherwise gets none.
    */
-  async run(
+  async startWatch(
     source: Source,
-    save: (onError: (line: string) => void) => Promise<Outcome>,
     { needsWatch, signal }: { readonly needsWatch: boolean; readonly signal: AbortSignal },
-  ): Promise<void> {
+  ): Promise<Watch | undefined> {
     this.close();
     // A watch would report the backup's own writes to the repository.
     const containsRepository = Boolean(source.skipped?.length);
-    const watch = containsRepository
+    this.#watch = containsRepository
       ? undefined
       : await Watch.maybeStart(source.folders, signal, needsWatch);
-    this.#watch = watch;
+    return this.#watch;
+  }
+
+  /** Takes one more snapshot. `save` runs restic, and must pass on each line of its errors. */
+  async run(
+    source: Source,
+    save: (onError: (line: string) => void) => Promise<Outcome>,
+  ): Promise<void> {
+    const watch = this.#watch;
     let hasNamedPaths = false;
     const { saved, unread } = await save((line) => {
       const path = failedPathIn(line, source);
@@ -70,14 +77,19 @@ export class LivePasses {
     return changes.entries.values().reduce((sum, { size }) => sum + size, 0) < FEW_BYTES;
   }
 
+  /** The watch, if it still records all changes of these folders. */
+  watchOn(folders: readonly string[]): Watch | undefined {
+    const watch = this.#watch;
+    return watch?.isOpen && watch.paths.join("\0") === folders.join("\0") ? watch : undefined;
+  }
+
   /**
    * Hands out the watch for one attempt at a patch. Undefined unless the watch has recorded all
    * changes of these folders since the snapshot `parent`.
    */
   takeWatch(parent: string, folders: readonly string[]): Watch | undefined {
-    const watch = this.#watch;
-    if (parent !== this.parent || !watch?.isOpen) return undefined;
-    if (watch.paths.join("\0") !== folders.join("\0")) return undefined;
+    const watch = this.watchOn(folders);
+    if (parent !== this.parent || !watch) return undefined;
     this.#patches++;
     return this.#patches <= MAX_PATCHES ? watch : undefined;
   }

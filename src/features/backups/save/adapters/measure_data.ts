@@ -5,36 +5,59 @@
 import { FleetError } from "@/src/base/errors.ts";
 import { tagsOf } from "../../repository/adapters/write_tags.ts";
 import { lossBetween } from "@/src/features/volumes/content/compare_content.core.ts";
-import { contentOf } from "@/src/features/volumes/content/data_facts.adapters.ts";
-import { isWithin } from "@/src/features/volumes/disks/adapters/byte_paths.ts";
+import {
+  birthsIn,
+  SizeCounter,
+  type Sizes,
+} from "@/src/features/volumes/content/data_facts.adapters.ts";
+import { bytePath, isWithin, outermost } from "@/src/features/volumes/disks/adapters/byte_paths.ts";
 import { parentsOf } from "@/src/features/volumes/disks/adapters/parents.ts";
+import { type Entry, walk } from "@/src/features/volumes/disks/adapters/walk.ts";
 import type { Outcome, Source } from "./restic_backup.ts";
 import { type Backup, dataOf } from "./backup_on_node.ts";
 import type { Content } from "@/src/features/volumes/content/content.model.ts";
 
-/** Counts the data's files and bytes. Returns their sum, and the tags for the final snapshot. */
-export async function measureData(
+export interface Measurement {
+  /** The tags for the final snapshot. */
+  readonly tags: readonly string[];
+  /** Counts no file twice, although one part can lie inside another. */
+  readonly total: Sizes;
+}
+
+/** Counts the data's files and bytes. */
+export function measureData(
   backup: Backup,
-  { folders, skipped }: Source,
+  source: Source,
   signal: AbortSignal,
-): Promise<{ tags: string[]; total: Content }> {
+): Promise<Measurement> {
+  const roots = outermost(new Set(source.folders.map(bytePath)));
+  return measureListed(backup, source, (take) => walk(roots, { signal }, take));
+}
+
+/** Like {@link measureData}, with the caller's walk. `list` must pass on each entry once. */
+export async function measureListed(
+  backup: Backup,
+  { folders, skipped = [] }: Source,
+  list: (take: (entry: Entry) => void) => Promise<unknown>,
+): Promise<Measurement> {
+  const total = new SizeCounter();
+  const counted = folders.map((folder) => ({ top: bytePath(folder), counter: new SizeCounter() }));
+  const skippedPaths = skipped.map(bytePath);
+  await list((entry) => {
+    if (skippedPaths.some((path) => isWithin(entry.path, path))) return;
+    total.add(entry);
+    for (const { top, counter } of counted) {
+      if (isWithin(entry.path, top)) counter.add(entry);
+    }
+  });
   const parts = [];
-  const total = { bytes: 0, files: 0, logBytes: 0, logFiles: 0 };
   for (const [index, data] of dataOf(backup).entries()) {
     const path = folders[index]!;
-    const content = await contentOf(path, signal, skipped);
+    const content = { ...counted[index]!.counter.sizes, ...await birthsIn(path) };
     parts.push({ ...data, path, parents: parentsOf(path), content });
-    // The sum must count no file twice.
-    const isRepeated = folders.indexOf(path) < index;
-    const isNested = folders.some((other) => other !== path && isWithin(path, other));
-    if (isRepeated || isNested) continue;
-    total.bytes += content.bytes ?? 0;
-    total.files += content.files ?? 0;
-    total.logBytes += content.logBytes ?? 0;
-    total.logFiles += content.logFiles ?? 0;
   }
   const isLive = false;
-  return { tags: tagsOf(backup, parts, isLive), total };
+  return { tags: tagsOf(backup, parts, isLive), total: total.sizes };
 }
 
 /**

@@ -24,6 +24,8 @@ import { literally, type Outcome, resticBackup, type Source } from "./restic_bac
 import type { Key } from "../../repository/adapters/restic_format.ts";
 import { ScratchRepository, unusable } from "./scratch_repository.ts";
 import type { Changes, Watch } from "@/src/features/volumes/freeze/adapters/change_watch.ts";
+import type { Entry } from "@/src/features/volumes/disks/adapters/walk.ts";
+import type { Measurement } from "./measure_data.ts";
 import { blobsOfLargeFiles, type LiveTrees, mergeTrees } from "./patch_trees.ts";
 
 /** The first version with `copy --from-repo`. */
@@ -191,18 +193,17 @@ export class Patch implements AsyncDisposable {
   }
 
   /**
-   * Writes the final snapshot. `isSound` is false if the live snapshot has been removed, because
-   * its data may have been pruned. The caller must then discard the final snapshot.
+   * Writes the final snapshot, after the {@link audit}. `isSound` is false if the live snapshot has
+   * been removed, because its data may have been pruned. The caller must then discard the result.
    * @throws FleetError unavailable
    */
   async store(
     { changes, saved }: Captured,
-    tags: readonly string[],
+    { tags, total: { bytes } }: Measurement,
     signal: AbortSignal,
   ): Promise<{ saved: Outcome["saved"]; isSound: boolean }> {
     const { access, cache, parent } = this.#options;
     const scratch = this.#scratch;
-    const bytes = await this.#auditAndMeasure(signal);
     const args = ["cat", "snapshot", saved.snapshot, "--no-lock"];
     const captured = await this.#local.json<ResticSnapshot>(args, { signal });
     // This makes the trees of the captured snapshot readable for the merge.
@@ -230,14 +231,13 @@ export class Patch implements AsyncDisposable {
     return { saved: { snapshot: copied.id, bytes, added: saved.added }, isSound };
   }
 
-  /** Checks by a walk over all files that the watch has missed no change. Returns their size. */
-  async #auditAndMeasure(signal: AbortSignal): Promise<number> {
-    let bytes = 0;
-    const isExplained = await this.#options.watch.audit(signal, (entry) => {
-      if (entry.type === "f") bytes += entry.size;
-    });
-    if (!isExplained) throw unusable("files have changed without a notice from the kernel");
-    return bytes;
+  /**
+   * Checks by a walk over all files that the watch has missed no change. `take` gets each entry.
+   * @throws FleetError unavailable
+   */
+  async audit(signal: AbortSignal, take: (entry: Entry) => void): Promise<void> {
+    if (await this.#options.watch.audit(signal, take)) return;
+    throw unusable("files have changed without a notice from the kernel");
   }
 
   /**

@@ -59,6 +59,27 @@ test("a backup of many files has the very trees that restic finds by reading all
     assert.deepEqual(namesIn(`${folder}/backups`), ["cache"]);
   }));
 
+test("among many files, those whose stamp proves nothing get a new one for the next backup", () =>
+  withBackups(async ({ engine, backups, backup, data }) => {
+    const sh = (script: string) => must(["sh", "-ec", script], { cwd: data });
+    const ctimeOf = (path: string) => sh(`stat -c %z ${path}`);
+    await sh(FILL_LIBRARY);
+    await using mapper = mapLibrary(data);
+    await mapper.write("1st");
+    const mapped = await ctimeOf("b/db/mapped");
+    const still = await ctimeOf("a/still/1");
+    const parent = await backups.readAhead(backup, signal);
+    assert.notEqual(await ctimeOf("b/db/mapped"), mapped);
+    let written = "";
+    engine.onPause = async () => {
+      await sh("echo new >a/same");
+      written = await ctimeOf("a/same");
+    };
+    await backups.save(backup, "freeze", parent, signal);
+    assert.notEqual(await ctimeOf("a/same"), written);
+    assert.equal(await ctimeOf("a/still/1"), still);
+  }));
+
 test("a patch fetches the trees that restic's cache has lost since the live pass", () =>
   withBackups(async (world) => {
     const { backups, backup, data, folder } = world;

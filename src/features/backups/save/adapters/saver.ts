@@ -79,13 +79,14 @@ export class Saver {
       // always watched: the final snapshot can save them locally, and upload them after the pause.
       const needsWatch = pass > 1 && isRemote;
       const beganMs = performance.now();
-      await onNode.whileInUse((source) => {
-        // A live snapshot is tagged as such, and its tags describe none of the data.
-        const isLive = true;
-        const run = { source, tags: tagsOf(backup, [], isLive), parent: passes.parent };
-        const save = (onError: (line: string) => void) =>
-          onNode.runRestic({ ...run, onError }, signal);
-        return passes.run(source, save, { needsWatch, signal });
+      await onNode.whileInUse({
+        watchOf: (source) => passes.startWatch(source, { needsWatch, signal }),
+        work: (source) => {
+          // A live snapshot is tagged as such, and its tags describe none of the data.
+          const isLive = true;
+          const run = { source, tags: tagsOf(backup, [], isLive), parent: passes.parent };
+          return passes.run(source, (onError) => onNode.runRestic({ ...run, onError }, signal));
+        },
       }, signal);
       const passMs = performance.now() - beganMs;
       if (passMs < SHORT_PASS_MS || passMs > NO_GAIN * previousMs) break;

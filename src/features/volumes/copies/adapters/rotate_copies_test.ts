@@ -4,7 +4,7 @@ import { must } from "@/src/adapters/lab_hosts/process.ts";
 import { silentLogger } from "@/src/base/log.ts";
 import { needing } from "@/tests/support/needs.ts";
 import { NodeVolumes } from "../../node_volumes/node_volumes.adapters.ts";
-import { contentOf } from "../../content/data_facts.adapters.ts";
+import { birthsIn, sizesOf } from "../../content/data_facts.adapters.ts";
 import { exists, namesIn } from "../../disks/adapters/folders.ts";
 import { keyOf } from "../../disks/adapters/own_folder.ts";
 import { listAside, newAside } from "../../set_aside/adapters/entries.ts";
@@ -51,10 +51,9 @@ class Standby {
       await this.sh(
         `mkdir -p ${directory}; rsync -acH --link-dest=../current ${part}/ ${directory}/next 2>&1`,
       );
-      const { logBytes: _, logFiles: __, ...content } = await contentOf(
-        `${this.root}/source/${part}`,
-        signal,
-      );
+      const source = `${this.root}/source/${part}`;
+      const { bytes, files } = await sizesOf(source, signal);
+      const content = { bytes, files, ...await birthsIn(source) };
       copies.push({ name: this.name(part), directory, facts: { ...content, at, from: "a" } });
     }
     const losses = await keepCopies(this.own, copies);

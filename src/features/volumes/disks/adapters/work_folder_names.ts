@@ -12,10 +12,12 @@ export const WORK_PATTERNS: readonly string[] = [
   ".*.fleet-new-*",
 ];
 
-/** The same patterns as a regular expression. */
-const WORK_NAME = new RegExp(
-  `^(${WORK_PATTERNS.join("|").replaceAll(".", "\\.").replaceAll("*", ".*")})$`,
-  "s",
-);
+/** Turns a shell's patterns of base names, with `*` and `[…]`, into one regular expression. */
+export function namePattern(patterns: readonly string[]): RegExp {
+  const choices = patterns.join("|").replaceAll(".", "\\.").replaceAll("*", ".*");
+  return new RegExp(`^(${choices})$`, "s");
+}
+
+const WORK_NAME = namePattern(WORK_PATTERNS);
 
 export const isWorkName = (name: string): boolean => WORK_NAME.test(name);

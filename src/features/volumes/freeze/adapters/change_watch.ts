@@ -8,12 +8,13 @@ import {
   isWithin,
   outermost,
 } from "../../disks/adapters/byte_paths.ts";
-import { MARGIN_MS } from "../../disks/adapters/file_systems.ts";
+import { MARGIN_MS, provesByTime } from "../../disks/adapters/file_systems.ts";
 import type { Notice } from "./inotify.ts";
 import { type Entry, walk } from "../../disks/adapters/walk.ts";
 import { ChangeRecorder, MAX_CHANGES } from "./change_recorder.ts";
 import { hasManyFiles } from "./many_files.ts";
 import { noteUnreportedWrites } from "./unreported_writes.ts";
+import { openFiles } from "./writable_files.ts";
 
 /** What has changed since the watch began. A "top" is the topmost path of a changed subtree. */
 export interface Changes {
@@ -93,6 +94,23 @@ export class Watch {
     const parents = [...tops, ...touchedFolders].flatMap(foldersAbove);
     const folders = new Set([...touchedFolders, ...parents]);
     return { tops, entries, folders };
+  }
+
+  /**
+   * The paths at and below which lie all files that have changed, or have been open for writing,
+   * since the start. If those are unknown, the result is the whole data.
+   */
+  async busyPaths(signal: AbortSignal): Promise<readonly BytePath[]> {
+    const recorder = this.#recorder;
+    if (!this.isOpen || !this.paths.every(provesByTime)) return recorder.roots;
+    const openPaths: BytePath[] = [];
+    const openIds = new Set((await openFiles(signal)).keys());
+    await recorder.findNames(openIds, signal, ({ path }) => openPaths.push(path));
+    recorder.drain();
+    recorder.closeIfReplaced();
+    if (!this.isOpen) return recorder.roots;
+    const noticed = [...recorder.pathsWith("changed"), ...recorder.pathsWith("closed")];
+    return outermost(new Set([...openPaths, ...noticed]));
   }
 
   /**

@@ -32,6 +32,22 @@ test("a watch finds writes to pages that were dirty, and leaves out a file that 
     assert.equal(await tops(), undefined);
   }));
 
+test("a watch names the busy paths, or all data if it cannot vouch for the rest", () =>
+  withFolder(async (root, sh) => {
+    await sh("mkdir -p data/ram; cd data; touch still open closed written");
+    const data = `${root}/data`;
+    using _open = await Deno.open(`${data}/open`, { write: true });
+    const closed = await Deno.open(`${data}/closed`, { write: true });
+    const watch = (await Watch.maybeStart([data], signal, true))!;
+    closed.close();
+    await sh("cd data; echo 1 >written; mkdir new; touch new/file");
+    const busy = ["closed", "new", "open", "written"].map((name) => `${data}/${name}`);
+    assert.deepEqual((await watch.busyPaths(signal)).toSorted(), busy);
+    await sh("mount -t tmpfs none data/ram");
+    assert.deepEqual(await watch.busyPaths(signal), [data]);
+    watch.close();
+  }));
+
 /** Changes files as `zfs rollback` does. A watch treats tmpfs like ZFS. */
 async function withoutNotices(change: () => Promise<unknown>, watch: Watch): Promise<void> {
   const { drain } = Inotify.prototype;

@@ -94,6 +94,12 @@ function isDirect(link: string): boolean {
   }
 }
 
+interface AwaitOptions {
+  readonly rereadsTmpfs?: boolean;
+  /** Spares the walk over all data: says below which paths files are or were open for writing. */
+  readonly busyPaths?: () => Promise<readonly BytePath[]>;
+}
+
 /**
  * Waits for the writes in this data. Returns the files that can still change without a new ctime.
  * On a tmpfs those are all files, or only the mapped ones for a caller that `rereadsTmpfs` anyway.
@@ -101,7 +107,7 @@ function isDirect(link: string): boolean {
 export async function awaitWrites(
   paths: readonly string[],
   signal: AbortSignal,
-  { rereadsTmpfs = false }: { readonly rereadsTmpfs?: boolean } = {},
+  { rereadsTmpfs = false, busyPaths }: AwaitOptions = {},
 ): Promise<Set<BytePath>> {
   const barrier = await WriteBarrier.open(signal);
   const mounts = readMounts();
@@ -110,7 +116,8 @@ export async function awaitWrites(
   const isOnTmpfs = (path: BytePath) =>
     hasTmpfs && mountOf(mounts, textPath(path)).type === "tmpfs";
   const unfinished = new Set<BytePath>();
-  await walk(paths.map(bytePath), { only: ["-type", "f"], signal }, (entry) => {
+  const toWalk = await busyPaths?.() ?? paths.map(bytePath);
+  await walk(toWalk, { only: ["-type", "f"], signal }, (entry) => {
     const file = stampedFile(entry);
     barrier.include(file);
     const isInDoubtOnTmpfs = (!rereadsTmpfs || barrier.isMapped(file)) && isOnTmpfs(entry.path);
