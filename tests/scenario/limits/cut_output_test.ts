@@ -8,9 +8,12 @@ import { pullImage } from "@/src/features/stacks/images/handlers/pull.ts";
 import { newAside } from "@/src/features/volumes/set_aside/adapters/entries.ts";
 import { listLocalTrees } from "@/src/features/volumes/kept/adapters/local_trees.ts";
 import { LastWrites } from "@/src/features/volumes/kept/adapters/measure_trees.ts";
-import { contentOf } from "@/src/features/volumes/content/data_facts.adapters.ts";
+import { sizesOf } from "@/src/features/volumes/content/data_facts.adapters.ts";
 import { writableLinks } from "@/src/features/volumes/freeze/adapters/writable_files.ts";
-import { equalFiles } from "@/src/features/volumes/patch/adapters/agent/equal_files.ts";
+import {
+  findEqualFiles,
+  PathBatches,
+} from "@/src/features/volumes/patch/adapters/agent/equal_files.ts";
 import { helperStarter } from "@/src/features/volumes/patch/adapters/agent/helper_process.ts";
 import { FakeEngine } from "../../support/fake_engine.ts";
 import { standIn } from "../../support/stand_in_program.ts";
@@ -24,13 +27,15 @@ const killedAfter = (program: string, output: string): Disposable =>
 Deno.test("half of an answer marks no file as unchanged", async () => {
   const script = `printf '\\0\\0\\1\\0\\0{"result":{"paths":["/rows'; kill -KILL $$`;
   const start = helperStarter({ command: "sh", args: ["-c", script] });
-  const comparing = equalFiles(start, { trees: ["/one", "/other"], paths: ["/rows.old"] }, signal);
+  const paths = new PathBatches(["/rows.old"]);
+  const onEqual = () => assert.fail("a file counts as unchanged");
+  const comparing = findEqualFiles(start, { trees: ["/one", "/other"], paths, onEqual }, signal);
   await assert.rejects(comparing, /the process that copies the data has stopped/);
 });
 
 Deno.test("a part of the files is not the size of the data", async () => {
   using _ = killedAfter("find", "4096\\n");
-  await assert.rejects(contentOf(import.meta.dirname!, signal), /find was killed/);
+  await assert.rejects(sizesOf(import.meta.dirname!, signal), /find was killed/);
 });
 
 Deno.test("a part of the files does not tell the age of set-aside data", async () => {

@@ -13,7 +13,7 @@ import { startInnerHelper } from "@/tests/support/inner_helper.ts";
 import { needing } from "@/tests/support/needs.ts";
 import { withoutMargin } from "@/tests/support/patch_pair.ts";
 import { randomChanger } from "@/tests/support/random_changes.ts";
-import { equalFiles } from "./agent/equal_files.ts";
+import { findEqualFiles, PathBatches } from "./agent/equal_files.ts";
 import { helperStarter, type StartHelper } from "./agent/helper_process.ts";
 import { LocalCopy } from "./agent/local_copy.ts";
 
@@ -265,6 +265,11 @@ test("two files are equal only with the same bytes and facts, and never through 
       touch -r ../one/bytes bytes; python3 -c 'import os; os.setxattr("attribute", "user.a", b"1")'`);
     const paths = ["/same", "/caf\xe9", "/bytes", "/mode", "/attribute", "/sub/file", "/missing"];
     const trees = [`${root}/one`, `${root}/two`] as const;
-    const equal = await equalFiles(startInnerHelper, { trees, paths }, signal);
+    const equal: string[] = [];
+    const onEqual = (path: string) => equal.push(path);
+    // The missing files fill more than one batch.
+    const missing = Array.from({ length: 999 }, (_, n) => `/missing${n}`);
+    const batches = new PathBatches([paths[0]!, ...missing, ...paths.slice(1)]);
+    await findEqualFiles(startInnerHelper, { trees, paths: batches, onEqual }, signal);
     assert.deepEqual(equal, ["/same", "/caf\xe9"]);
   }));

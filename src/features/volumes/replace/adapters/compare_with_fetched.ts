@@ -6,9 +6,8 @@
 import { flushAll, provesByTime } from "../../disks/adapters/file_systems.ts";
 import { exists, namesIn } from "../../disks/adapters/folders.ts";
 import { isDirectory } from "../../disks/adapters/path_facts.ts";
-import { pacer } from "../../disks/adapters/pacer.ts";
 import { WriteBarrier } from "../../freeze/adapters/write_barrier.ts";
-import { equalFiles } from "../../patch/adapters/agent/equal_files.ts";
+import { findEqualFiles, PathBatches } from "../../patch/adapters/agent/equal_files.ts";
 import type { StartHelper } from "../../patch/adapters/agent/helper_process.ts";
 import type { Area } from "./areas.ts";
 import { type AreaFile, forEachFile, stampReader } from "./compare_with_tree.ts";
@@ -33,7 +32,7 @@ export class FetchedComparison {
   async readAhead(helper: StartHelper, areas: readonly Area[], signal: AbortSignal): Promise<void> {
     const provable = areas.filter((area) => provesByTime(area.path));
     if (this.#ahead || provable.length === 0) return;
-    const toRead = new Map<Area, string[]>(provable.map((area) => [area, []]));
+    const toRead = new Map(provable.map((area) => [area, new PathBatches()]));
     const stamps = new HashSet();
     const stampOf = stampReader();
     const barrier = await WriteBarrier.open(signal);
@@ -41,7 +40,7 @@ export class FetchedComparison {
       const paths = toRead.get(area);
       if (!paths || !barrier.include({ id: idOf(entry), ctimeMs: changedAtMs(entry) })) return;
       stamps.add(stampOf(area.path, entry));
-      paths.push(entry.path);
+      paths.add(entry.path);
     });
     await barrier.wait(signal);
     // After a flush, the next write to a mapped page changes the file's stamp.
@@ -58,11 +57,11 @@ export class FetchedComparison {
     signal: AbortSignal,
   ): Promise<HashSet[]> {
     const unchanged = new Map(areas.map((area) => [area, new HashSet()]));
-    const toRead = new Map<Area, string[]>(areas.map((area) => [area, []]));
+    const toRead = new Map(areas.map((area) => [area, new PathBatches()]));
     const ahead = this.#ahead;
     const stampOf = stampReader();
     await this.#forEachAlike(areas, signal, ({ area, entry }) => {
-      if (!ahead?.stamps.has(stampOf(area.path, entry))) toRead.get(area)!.push(entry.path);
+      if (!ahead?.stamps.has(stampOf(area.path, entry))) toRead.get(area)!.add(entry.path);
       else if (ahead.equal.has(area.path + entry.path)) unchanged.get(area)!.add(entry.path);
     });
     await readFiles(helper, toRead, signal, (area, path) => unchanged.get(area)!.add(path));
@@ -93,16 +92,12 @@ const hasNoEntries = ({ path }: Area): boolean =>
 
 async function readFiles(
   helper: StartHelper,
-  pathsByArea: ReadonlyMap<Area, readonly string[]>,
+  pathsByArea: ReadonlyMap<Area, PathBatches>,
   signal: AbortSignal,
   onEqual: (area: Area, path: string) => void,
 ): Promise<void> {
-  const pace = pacer();
   for (const [area, paths] of pathsByArea) {
-    if (paths.length === 0) continue;
-    for (const path of await equalFiles(helper, { trees: [area.from, area.path], paths }, signal)) {
-      onEqual(area, path);
-      await pace();
-    }
+    const trees = [area.from, area.path] as const;
+    await findEqualFiles(helper, { trees, paths, onEqual: (path) => onEqual(area, path) }, signal);
   }
 }

@@ -8,7 +8,7 @@ import { flushAll, provesByTime } from "../../disks/adapters/file_systems.ts";
 import { bytePath, textPath } from "../../disks/adapters/byte_paths.ts";
 import { mountingAt } from "../../disks/adapters/mountings.ts";
 import { WriteBarrier } from "../../freeze/adapters/write_barrier.ts";
-import { equalFiles } from "../../patch/adapters/agent/equal_files.ts";
+import { findEqualFiles, PathBatches } from "../../patch/adapters/agent/equal_files.ts";
 import type { StartHelper } from "../../patch/adapters/agent/helper_process.ts";
 import type { Area } from "./areas.ts";
 import { changedAtMs, type Entry, factsOf, idOf, listTree } from "./entries.ts";
@@ -90,7 +90,7 @@ export async function compareWithTree(
 
   const unchanged = new Map(areas.map((area) => [area, new HashSet()]));
   // These files have the right signature but no known stamp, so they must be read.
-  const unproven = new Map<Area, string[]>(areas.map((area) => [area, []]));
+  const unproven = new Map(areas.map((area) => [area, new PathBatches()]));
   const added = new Map<string, AddedFiles>();
   const stampOf = stampReader();
   await forEachFile(areas, "path", signal, (file, signature) => {
@@ -100,14 +100,13 @@ export async function compareWithTree(
     } else if (signaturesInTree.has(signature)) {
       const stamp = stampOf(area.path, entry);
       if (stamps.some((set) => set.has(stamp))) unchanged.get(area)!.add(entry.path);
-      else unproven.get(area)!.push(entry.path);
+      else unproven.get(area)!.add(entry.path);
     }
   });
 
   for (const [area, paths] of unproven) {
-    if (paths.length === 0) continue;
-    const equal = await equalFiles(startHelper, { trees: [area.from, area.path], paths }, signal);
-    for (const path of equal) unchanged.get(area)!.add(path);
+    const onEqual = (path: string) => unchanged.get(area)!.add(path);
+    await findEqualFiles(startHelper, { trees: [area.from, area.path], paths, onEqual }, signal);
   }
   return { unchanged, added };
 }

@@ -7,20 +7,49 @@ import { HelperSession } from "./helper_session.ts";
 /** Even the longest paths then fit into one frame. */
 const PATHS_PER_BATCH = 500;
 
-/**
- * Returns those of the paths that are files with the same content and facts in both trees.
- * @throws FleetError unavailable
- */
-export async function equalFiles(
-  start: StartHelper,
-  { trees, paths }: Pick<EqualFilesJob, "trees"> & Batch,
-  signal: AbortSignal,
-): Promise<BytePath[]> {
-  await using session = new HelperSession(start, { role: "equal-files", trees });
-  const equal: BytePath[] = [];
-  for (let at = 0; at < paths.length; at += PATHS_PER_BATCH) {
-    const batch = { paths: paths.slice(at, at + PATHS_PER_BATCH) };
-    equal.push(...(await session.call<Batch>(batch, signal)).paths);
+/** The paths to compare. Each batch is one text, which takes a tenth of the memory of its paths. */
+export class PathBatches {
+  readonly #full: string[] = [];
+  #last: BytePath[] = [];
+
+  constructor(paths: readonly BytePath[] = []) {
+    for (const path of paths) this.add(path);
   }
-  return equal;
+
+  get isEmpty(): boolean {
+    return this.#last.length === 0;
+  }
+
+  add(path: BytePath): void {
+    if (this.#last.length === PATHS_PER_BATCH) {
+      this.#full.push(this.#last.join("\0"));
+      this.#last = [];
+    }
+    this.#last.push(path);
+  }
+
+  *[Symbol.iterator](): Generator<Batch> {
+    for (const text of this.#full) yield { paths: text.split("\0") };
+    yield { paths: this.#last };
+  }
+}
+
+interface Comparison extends Pick<EqualFilesJob, "trees"> {
+  readonly paths: PathBatches;
+  /** Gets each path that is a file with the same content and facts in both trees. */
+  readonly onEqual: (path: BytePath) => void;
+}
+
+/** @throws FleetError unavailable */
+export async function findEqualFiles(
+  start: StartHelper,
+  { trees, paths, onEqual }: Comparison,
+  signal: AbortSignal,
+): Promise<void> {
+  if (paths.isEmpty) return;
+  await using session = new HelperSession(start, { role: "equal-files", trees });
+  for (const batch of paths) {
+    const equal = await session.call<Batch>(batch, signal);
+    for (const path of equal.paths) onEqual(path);
+  }
 }

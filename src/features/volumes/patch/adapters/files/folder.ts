@@ -25,6 +25,8 @@ import type { Status } from "../../../disks/adapters/file_status.ts";
 
 const FOLDER_FLAGS = OPEN.DIRECTORY | OPEN.CLOSE_ON_EXEC;
 const WRITE_FLAGS = OPEN.READ_WRITE | OPEN.NO_FOLLOW | OPEN.CLOSE_ON_EXEC;
+/** The folder `/proc/self/fd` stays open, because its path is slow to look up. */
+const OWN_DESCRIPTORS = libc.openat(AT_FDCWD, briefText("/proc/self/fd"), FOLDER_FLAGS, 0);
 
 export class Folder {
   readonly #fd: number;
@@ -103,10 +105,10 @@ export class Folder {
     try {
       const status = statusAt(pin, "", this.#pathOf(name));
       if (status?.type !== "file" || (id !== undefined && status.id !== id)) return undefined;
-      const handle = briefText(`/proc/self/fd/${pin}`);
-      let fd = libc.openat(AT_FDCWD, handle, OPEN.NO_ATIME | OPEN.CLOSE_ON_EXEC, 0);
+      const handle = briefText(`${pin}`);
+      let fd = libc.openat(OWN_DESCRIPTORS, handle, OPEN.NO_ATIME | OPEN.CLOSE_ON_EXEC, 0);
       // A network share may let only a file's owner keep its access time.
-      if (fd === -ERRNO.EPERM) fd = libc.openat(AT_FDCWD, handle, OPEN.CLOSE_ON_EXEC, 0);
+      if (fd === -ERRNO.EPERM) fd = libc.openat(OWN_DESCRIPTORS, handle, OPEN.CLOSE_ON_EXEC, 0);
       // On FUSE, a file that was removed meanwhile is gone even for its handle.
       return fd === -ERRNO.ENOENT ? undefined : this.#asFile(fd, name);
     } finally {
