@@ -17,19 +17,61 @@ export interface Message {
 /** Two lengths come before each message. */
 const HEADER_BYTES = 8;
 
-export function encodeMessage(value: object, bytes: Uint8Array = new Uint8Array()): Uint8Array {
-  const text = JSON.stringify(value);
-  const textBytes = Buffer.byteLength(text);
-  const encoded = Buffer.allocUnsafe(HEADER_BYTES + textBytes + bytes.length);
-  encoded.writeUInt32BE(textBytes, 0);
-  encoded.writeUInt32BE(bytes.length, 4);
-  encoded.write(text, HEADER_BYTES);
-  encoded.set(bytes, HEADER_BYTES + textBytes);
-  return encoded;
+/** A character of JSON takes at most this many bytes. */
+const MAX_CHAR_BYTES = 3;
+const NO_BYTES = new Uint8Array();
+const encoder = new TextEncoder();
+
+/** Writes messages straight into a frame, because a buffer for each costs more than its text. */
+export class FrameWriter {
+  #bytes: Uint8Array<ArrayBuffer>;
+  #view: DataView;
+  /** A frame begins with one byte for its partner. */
+  #length = 1;
+
+  constructor(partner: Partner) {
+    this.#bytes = Uint8Array.of(PARTNERS.indexOf(partner));
+    this.#view = new DataView(this.#bytes.buffer);
+  }
+
+  /** The size of the frame's messages. */
+  get messageBytes(): number {
+    return this.#length - 1;
+  }
+
+  add(value: object, bytes: Uint8Array = NO_BYTES): void {
+    const text = JSON.stringify(value);
+    const textStart = this.#length + HEADER_BYTES;
+    this.#ensureCapacity(textStart + MAX_CHAR_BYTES * text.length + bytes.length);
+    const { written } = encoder.encodeInto(text, this.#bytes.subarray(textStart));
+    this.#view.setUint32(this.#length, written);
+    this.#view.setUint32(this.#length + 4, bytes.length);
+    this.#bytes.set(bytes, textStart + written);
+    this.#length = textStart + written + bytes.length;
+  }
+
+  /** Returns the frame, and begins an empty one. */
+  take(): Uint8Array {
+    const frame = this.#bytes.slice(0, this.#length);
+    this.#length = 1;
+    return frame;
+  }
+
+  #ensureCapacity(capacity: number): void {
+    if (capacity <= this.#bytes.length) return;
+    const larger = new Uint8Array(Math.max(capacity, 2 * this.#bytes.length));
+    larger.set(this.#bytes);
+    this.#bytes = larger;
+    this.#view = new DataView(larger.buffer);
+  }
 }
 
-export const frameFor = (partner: Partner, encoded: readonly Uint8Array[]): Uint8Array =>
-  Buffer.concat([Uint8Array.of(PARTNERS.indexOf(partner)), ...encoded]);
+/** A frame with one message. */
+export function frameFor(partner: Partner, value: object): Uint8Array {
+  const writer = new FrameWriter(partner);
+  writer.add(value);
+  return writer.take();
+}
 
 export const partnerOf = (frame: Uint8Array): Partner => frame[0] === 0 ? "agent" : "peer";
 

@@ -3,8 +3,8 @@ import type { GenericSchema } from "valibot";
 import { decode, type Infer } from "@/src/model/json.ts";
 import type { Channel } from "../../transfer/adapters/framed_channel.ts";
 import {
-  encodeMessage,
   frameFor,
+  FrameWriter,
   type Message,
   messagesIn,
   type Partner,
@@ -20,8 +20,10 @@ const SLICE_MS = 200;
 export class Line {
   readonly #channel: Channel;
   readonly #unread: Record<Partner, Message[]> = { agent: [], peer: [] };
-  #unsent: Uint8Array[] = [];
-  #unsentBytes = 0;
+  /** The peer's messages wait in full frames, and in the frame that is being written. */
+  readonly #fullFrames: Uint8Array[] = [];
+  #fullBytes = 0;
+  readonly #writer = new FrameWriter("peer");
   #isHeld = false;
   readonly #beganMs = performance.now();
   #waitedMs = 0;
@@ -37,14 +39,18 @@ export class Line {
   }
 
   get unsentBytes(): number {
-    return this.#unsentBytes;
+    return this.#fullBytes + this.#writer.messageBytes;
   }
 
   /** Queues a message for the peer. It leaves with the next `breathe` or `receive` that is due. */
   send(value: object, bytes?: Uint8Array): void {
-    const encoded = encodeMessage(value, bytes);
-    this.#unsent.push(encoded);
-    this.#unsentBytes += encoded.length;
+    this.#writer.add(value, bytes);
+    if (this.#writer.messageBytes >= FRAME_BYTES) this.#endFrame();
+  }
+
+  #endFrame(): void {
+    this.#fullBytes += this.#writer.messageBytes;
+    this.#fullFrames.push(this.#writer.take());
   }
 
   /** While this is set, messages for the peer stay in memory, and nothing waits for the network. */
@@ -58,7 +64,7 @@ export class Line {
    * @throws FleetError unavailable if the agent has hung up
    */
   async breathe(): Promise<void> {
-    if (this.#unsentBytes >= FRAME_BYTES && !this.#isHeld) await this.flush();
+    if (this.unsentBytes >= FRAME_BYTES && !this.#isHeld) await this.flush();
     if (performance.now() < this.#sliceEndMs) return;
     this.#channel.sendProgress();
     await new Promise((resolve) => setTimeout(resolve));
@@ -67,17 +73,11 @@ export class Line {
   }
 
   async flush(): Promise<void> {
-    const messages = this.#unsent.reverse();
-    this.#unsent = [];
-    this.#unsentBytes = 0;
-    while (messages.length > 0) {
-      const frame: Uint8Array[] = [];
-      for (let bytes = 0; bytes < FRAME_BYTES && messages.length > 0;) {
-        frame.push(messages.pop()!);
-        bytes += frame.at(-1)!.length;
-      }
-      await this.#waiting(this.#channel.sendBytes(frameFor("peer", frame)));
+    if (this.#writer.messageBytes > 0) this.#endFrame();
+    while (this.#fullFrames.length > 0) {
+      await this.#waiting(this.#channel.sendBytes(this.#fullFrames.shift()!));
     }
+    this.#fullBytes = 0;
   }
 
   /** The peer's next message. */
@@ -98,7 +98,7 @@ export class Line {
   }
 
   tell(value: object): Promise<void> {
-    return this.#channel.sendBytes(frameFor("agent", [encodeMessage(value)]));
+    return this.#channel.sendBytes(frameFor("agent", value));
   }
 
   async #next(partner: Partner): Promise<Message> {

@@ -77,15 +77,7 @@ export type Summary = Infer<typeof Summary>;
 
 /** The source's messages after the first. Only `describe`, `room`, `sync` and `finish` get answers. */
 export const Order = variant("kind", [
-  obj({ ...kind("describe"), questions: list(Question) }),
-  /** Fails unless so many more bytes fit for each part. */
-  obj({ ...kind("room"), bytes: list(uint) }),
-  obj({ ...kind("folder"), path: str, facts: Facts }),
-  obj({ ...kind("remove"), path: str }),
-  /** Makes these the names of the entry at `from`. */
-  obj({ ...kind("link"), from: str, names: list(str) }),
-  /** Makes an entry that is neither a folder nor a file. */
-  obj({ ...kind("special"), names: list(str), facts: Facts }),
+  // The kinds are tried in turn, so the most frequent come first.
   /** Begins a file with only these names. What no later order writes is as in the file `base`. */
   obj({
     ...kind("begin"),
@@ -97,6 +89,15 @@ export const Order = variant("kind", [
   obj({ ...kind("data"), offset: uint }),
   obj({ ...kind("hole"), start: uint, end: uint }),
   obj({ ...kind("end"), facts: Facts }),
+  obj({ ...kind("describe"), questions: list(Question) }),
+  /** Fails unless so many more bytes fit for each part. */
+  obj({ ...kind("room"), bytes: list(uint) }),
+  obj({ ...kind("folder"), path: str, facts: Facts }),
+  obj({ ...kind("remove"), path: str }),
+  /** Makes these the names of the entry at `from`. */
+  obj({ ...kind("link"), from: str, names: list(str) }),
+  /** Makes an entry that is neither a folder nor a file. */
+  obj({ ...kind("special"), names: list(str), facts: Facts }),
   /** Is answered once all earlier orders are carried out. */
   obj(kind("sync")),
   /** The trees are now in the state `token`. `busy` are the large files that are open for writing. */

@@ -3,7 +3,9 @@ import { ownCommand } from "@/src/wiring/own_command.ts";
 import { exists, namesIn } from "../../disks/adapters/folders.ts";
 import { contentOf } from "../../disks/adapters/own_folder.ts";
 import { landingOf } from "../../copies/adapters/kept_copies.ts";
+import { MANY_FILES } from "../../freeze/adapters/many_files.ts";
 import { helperStarter } from "./agent/helper_process.ts";
+import { Folder } from "./files/folder.ts";
 import {
   CHANGE_LIBRARY,
   describeTree,
@@ -103,6 +105,25 @@ withMounts.test("real helper processes copy many files, and then only what a wat
     await checkCopy();
     assert(bytes < first.bytes / 4, `${bytes} of ${first.bytes} bytes`);
   }, { start: helperStarter(ownCommand()) }));
+
+withMounts.test("a move's first pass starts the watch, so its last pass visits only the changes", () =>
+  withPair(async ({ sh, pair, names }) => {
+    await sh(`cd data; ${FILL_LIBRARY}`);
+    await pair.patch(names, "use");
+    await sh(`cd data; ${CHANGE_LIBRARY}`);
+    const { status } = Folder.prototype;
+    let visits = 0;
+    Folder.prototype.status = function (name) {
+      visits++;
+      return status.call(this, name);
+    };
+    await pair.patch(names, "unused").finally(() => Folder.prototype.status = status);
+    assert.ok(visits < MANY_FILES, `${visits} entries were visited`);
+    const arrived = names.map((name) =>
+      contentOf(`${landingOf(pair.directoryOf(name, "incoming"))}/next`, name)
+    );
+    assert.deepEqual(await describeTree(arrived), await describeTree(names));
+  }));
 
 withMounts.test("a changed page of a large file costs a block, and the file twice its room", () =>
   withPair(async ({ sh, pair, names, checkCopy }) => {

@@ -6,14 +6,7 @@ import type { Duplex } from "@/src/base/duplex.ts";
 import { MeasuredCommand } from "@/src/adapters/host/progress.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { Channel } from "../../../transfer/adapters/framed_channel.ts";
-import {
-  encodeMessage,
-  failureOf,
-  frameFor,
-  messagesIn,
-  partnerOf,
-  throwIfFailure,
-} from "../frames.ts";
+import { failureOf, frameFor, messagesIn, partnerOf, throwIfFailure } from "../frames.ts";
 import type { HelperJob, Request } from "../jobs.ts";
 import { duplexOf } from "../stream_duplex.ts";
 
@@ -82,7 +75,7 @@ export async function runHelper<Result>(run: HelperRun): Promise<Result> {
     run.onProgress?.();
     peer?.sendProgress();
   };
-  void own.sendBytes(frameFor("agent", [encodeMessage(run.job)]));
+  void own.sendBytes(frameFor("agent", run.job));
   const inbound = passInbound(run, own, either);
   try {
     return await Promise.race([passOutbound<Result>(run, own), aborted]);
@@ -112,7 +105,7 @@ async function passInbound(
       await own.sendBytes(frame);
     }
   } catch (error) {
-    void own.sendBytes(frameFor("peer", [encodeMessage(failureOf(error))]));
+    void own.sendBytes(frameFor("peer", failureOf(error)));
   }
 }
 
@@ -128,6 +121,6 @@ async function passOutbound<Result>({ peer, answer }: HelperRun, own: Channel): 
     throwIfFailure(message);
     const said = message.value as { readonly result: Result } | Request;
     if ("result" in said) return said.result;
-    void own.sendBytes(frameFor("agent", [encodeMessage(await answer!(said))]));
+    void own.sendBytes(frameFor("agent", await answer!(said)));
   }
 }

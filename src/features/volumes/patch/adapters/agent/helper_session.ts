@@ -2,7 +2,7 @@
 import { workSampler } from "@/src/adapters/host/process_work.ts";
 import { boundAdvanced, sampling } from "@/src/adapters/host/progress.ts";
 import { Channel } from "../../../transfer/adapters/framed_channel.ts";
-import { encodeMessage, frameFor, messagesIn, throwIfFailure } from "../frames.ts";
+import { frameFor, messagesIn, throwIfFailure } from "../frames.ts";
 import type { Batch, CopyJob, EqualFilesJob, Pass, WatchRequest } from "../jobs.ts";
 import { type Helper, type StartHelper, STOPPED } from "./helper_process.ts";
 
@@ -63,6 +63,6 @@ export class HelperSession {
   }
 
   #tell(value: object): void {
-    void this.#channel.sendBytes(frameFor("agent", [encodeMessage(value)]));
+    void this.#channel.sendBytes(frameFor("agent", value));
   }
 }

@@ -4,7 +4,7 @@ import type { Duplex } from "@/src/base/duplex.ts";
 import { NewestWins } from "@/src/base/newest_wins.ts";
 import { exists } from "../../../disks/adapters/folders.ts";
 import { Channel } from "../../../transfer/adapters/framed_channel.ts";
-import { encodeMessage, failureOf, frameFor } from "../frames.ts";
+import { failureOf, frameFor } from "../frames.ts";
 import type { Compared, CompareJob, Request, SendJob } from "../jobs.ts";
 import { runHelper, type StartHelper } from "./helper_process.ts";
 import { Hold, type Quietly } from "./hold.ts";
@@ -50,7 +50,7 @@ export class PatchSender {
         (signal) => this.#run(key, patch, peer, signal),
       );
     } catch (error) {
-      void peer.sendBytes(frameFor("peer", [encodeMessage(failureOf(error))]));
+      void peer.sendBytes(frameFor("peer", failureOf(error)));
       // The target closes first. Otherwise a TCP reset could discard the reason.
       await peer.untilClosed(this.#closed.signal);
     } finally {

@@ -28,11 +28,13 @@ export interface Moment {
 }
 
 /** A pass of a move while its tasks run. */
-export async function sendWhileUsed({ source, finder, checkRoom }: Rounds): Promise<Moment> {
+export async function sendWhileUsed(rounds: Rounds): Promise<Moment> {
+  const { source, finder } = rounds;
   const atMs = await hold(source);
-  await finder.findWhileLive();
-  await checkRoom();
-  await sendChanges(source, liveSending(source));
+  const wasWatched = finder.wantsWatch;
+  await sendRound(rounds);
+  // This helper knows all folders now, so a new watch takes one walk. The next helper would need two.
+  if (wasWatched !== finder.wantsWatch) await sendRound(rounds);
   return { atMs, pauseMs: await release(source) };
 }
 
@@ -79,15 +81,21 @@ export async function sendMoment(rounds: Rounds, spoolBytes: number): Promise<Mo
   );
 }
 
+/** Sends what has changed, while the app runs. */
+async function sendRound({ source, finder, checkRoom }: Rounds): Promise<void> {
+  await finder.findWhileLive();
+  await checkRoom();
+  await sendChanges(source, liveSending(source));
+}
+
 /** Ends when a round is short, or no longer gets shorter. Nothing is under way afterwards. */
-async function sendLive({ source, finder, checkRoom }: Rounds): Promise<void> {
+async function sendLive(rounds: Rounds): Promise<void> {
+  const { source, finder } = rounds;
   let lastMs = Infinity;
   for (let round = 1; round <= MAX_LIVE_ROUNDS; round++) {
     const beganMs = performance.now();
     const wasWatched = finder.wantsWatch;
-    await finder.findWhileLive();
-    await checkRoom();
-    await sendChanges(source, liveSending(source));
+    await sendRound(rounds);
     source.send({ kind: "sync" });
     await source.line.receive(Done);
     const tookMs = performance.now() - beganMs;
