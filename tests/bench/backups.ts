@@ -2,40 +2,16 @@
  * Measures backups and restores on one real host, in turns with plain restic on the same files.
  * `bench backups 8000` takes fewer files, and `bench backups 8000 deep` another kind of tree.
  */
-import assert from "node:assert/strict";
-import { randomBytes } from "node:crypto";
-import { dirname } from "node:path";
 import { must } from "@/src/adapters/lab_hosts/process.ts";
 import { FleetLab } from "../lab/support/fleet_lab.ts";
 import { cpuSeconds, memoryMib, printTable, timed } from "./figures.ts";
+import { deployFilled, type Shape, shapeNamed } from "./filled_app.ts";
 
 const FILES = Number(Deno.args[1] ?? 80_000);
 const PASSWORD = "a-long-password";
 const TINY_FILES = 4;
 /** The four files of the tiny app have 11 MiB together. */
 const TINY_FILE_BYTES = 11 * 1024 * 1024 / TINY_FILES;
-
-const COMPOSE = `services:
-  app:
-    image: busybox:latest
-    init: true
-    command: [sleep, "99999"]
-    volumes: ["data:/data"]
-volumes: {data: {}}
-`;
-
-/** The path and the size of a tree's file number `n`. */
-type Shape = (n: number) => { readonly path: string; readonly bytes: number };
-
-const SHAPES: Readonly<Record<string, Shape>> = {
-  /** 200 files of up to 4 kB in each folder. */
-  wide: (n) => ({ path: `${Math.floor(n / 200)}/file${n}`, bytes: 100 + n * 37 % 3_900 }),
-  /** Eight files in each folder, at every depth. Every 100th file has 1 MB. */
-  deep: (n) => ({
-    path: `${[...Math.floor(n / 8).toString(4)].join("/")}/file${n}`,
-    bytes: n % 100 === 0 ? 1_000_000 : n * 997 % 20_000,
-  }),
-};
 
 interface Bench {
   readonly lab: FleetLab;
@@ -45,14 +21,12 @@ interface Bench {
 }
 
 export async function run(): Promise<void> {
-  const shape = SHAPES[Deno.args[2] ?? "wide"];
-  assert.ok(shape, `the trees are ${Object.keys(SHAPES).join(" and ")}`);
+  const shape = shapeNamed(Deno.args[2]);
   const rows = [["job", "fleet", "restic", "ratio", "CPU: fleet", "restic", "agent's peak memory"]];
   const lab = await FleetLab.up("backups", 1);
   const folder = await Deno.makeTempDir({ dir: "/var/tmp", prefix: "bench-backups-" });
   try {
     await Deno.writeTextFile(`${folder}/password`, PASSWORD);
-    await Deno.writeTextFile(`${folder}/compose.yaml`, COMPOSE);
     await lab.form();
     const password = ["--password-file", `${folder}/password`];
     await lab.fleet("h1", "volume", "repository", ...password, `${folder}/repository`);
@@ -97,23 +71,6 @@ async function manyFiles(bench: Bench, shape: Shape): Promise<void> {
   }
   await measure("restore, volume empty", "stack restore --yes many", restoreTo(`${folder}/second`));
   await must(["diff", "-r", data, `${folder}/second${data}`]);
-}
-
-/** Returns the folder of the app's volume. */
-async function deployFilled(
-  { lab, folder }: Bench,
-  stack: string,
-  count: number,
-  shape: Shape,
-): Promise<string> {
-  await lab.fleet("h1", "stack", "deploy", "-c", `${folder}/compose.yaml`, stack);
-  const { Mountpoint } = await lab.get<{ Mountpoint: string }>("h1", `/volumes/${stack}_data`);
-  for (let n = 0; n < count; n++) {
-    const { path, bytes } = shape(n);
-    Deno.mkdirSync(dirname(`${Mountpoint}/${path}`), { recursive: true });
-    Deno.writeFileSync(`${Mountpoint}/${path}`, randomBytes(bytes));
-  }
-  return Mountpoint;
 }
 
 const restoreTo = (target: string): string[] => ["restore", "latest", "--target", target];

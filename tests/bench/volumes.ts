@@ -1,21 +1,78 @@
 import { must } from "@/src/adapters/lab_hosts/process.ts";
 import type { LabHost } from "@/src/adapters/lab_hosts/host.ts";
+import { exists } from "@/src/features/volumes/disks/adapters/folders.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
 import { FleetLab } from "../lab/support/fleet_lab.ts";
-import { median, printTable, timed } from "./figures.ts";
+import { until } from "../support/until.ts";
+import { cpuSeconds, median, printTable, timed } from "./figures.ts";
+import { deployFilled, shapeNamed } from "./filled_app.ts";
 
 const ROUNDS = 3;
 const BYTES = 1_000_000_000;
 const FILES = 50;
 const PORT = 4022;
 const PEER = "rsync, then rsync --checksum";
+const SET_ASIDE_MS = 120_000;
+
+/** `bench volumes` moves large files. `bench volumes 100000 [deep]` moves that many small ones. */
+export function run(): Promise<void> {
+  return Deno.args[1] === undefined ? largeFiles() : manyFiles(Number(Deno.args[1]));
+}
+
+/** Measures the processor time of a whole `fleet stack move`, beside a local `rsync`. */
+async function manyFiles(count: number): Promise<void> {
+  const shape = shapeNamed(Deno.args[2]);
+  const lab = await FleetLab.up("benchvolumes", 2);
+  const folder = await Deno.makeTempDir({ dir: "/var/tmp", prefix: "bench-volumes-" });
+  try {
+    await lab.form();
+    await lab.fleet("h1", "node", "update", "--availability", "pause", "h2");
+    const data = await deployFilled({ lab, folder }, "many", count, shape);
+    await lab.fleet("h1", "node", "update", "--availability", "active", "h2");
+    const pids = [Deno.pid, lab.host("h1").pid("agent")!, lab.host("h2").pid("agent")!];
+    const rsync = await measure(pids, folder, async () => {
+      const args = ["-aHAXS", "--numeric-ids", `${data}/`, `${folder}/copy`];
+      await must(["rsync", ...args], { timeoutMs: 600_000 });
+      await must(["sync", "-f", folder]);
+    });
+    const move = await measure(pids, folder, async () => {
+      await lab.fleet("h1", "stack", "move", "many", "h2");
+      await until("the old data is set aside", () => !exists(data), SET_ASIDE_MS);
+    });
+    const { Mountpoint } = await lab.get<{ Mountpoint: string }>("h2", "/volumes/many_data");
+    await must(["diff", "-r", Mountpoint, `${folder}/copy`], { timeoutMs: 600_000 });
+    printTable([
+      [`${count} files`, "time", "CPU"],
+      ["stack move", ...move],
+      ["a local rsync", ...rsync],
+    ]);
+  } finally {
+    await lab.down();
+    await Deno.remove(folder, { recursive: true });
+  }
+}
+
+/** The time of `work`, and what it costs these processes and their children. */
+async function measure(
+  pids: readonly number[],
+  folder: string,
+  work: () => Promise<void>,
+): Promise<string[]> {
+  const cpuOfAll = () =>
+    pids.reduce((sum, pid) => sum + cpuSeconds(pid, { withChildren: true }), 0);
+  // Neither side may pay for the other's writes.
+  await must(["sync", "-f", folder]);
+  const cpuBefore = cpuOfAll();
+  const seconds = await timed(work) / 1_000;
+  return [seconds, cpuOfAll() - cpuBefore].map((time) => `${time.toFixed(1)} s`);
+}
 
 /**
  * Measures moving a 1 GB volume to another host, beside `rsync` over SSH between the same hosts.
  * Both copy the data once while tasks could run. The pause is the rest: fleet's last pass, or a
  * second `rsync --checksum`. Both end with the data on the target's disk.
  */
-export async function run(): Promise<void> {
+async function largeFiles(): Promise<void> {
   const lab = await FleetLab.up("benchvolumes", 2);
   const folder = await Deno.makeTempDir({ prefix: "bench-volumes-" });
   try {
