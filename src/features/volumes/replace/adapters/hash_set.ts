@@ -2,10 +2,31 @@
  * A compact set of texts, such as the paths of all files of a volume whose data is replaced. It
  * keeps a sorted array of 64-bit hashes, so it cannot list its members.
  */
-import { hash } from "node:crypto";
+import { sha1 } from "@noble/hashes/legacy.js";
 
-/** The hash is read as text, because the runtime frees a million small buffers too late. */
-const hashOf = (text: string): bigint => BigInt(`0x${hash("sha1", text).slice(0, 16)}`);
+/** A character takes at most this many bytes of UTF-8. */
+const MAX_CHAR_BYTES = 3;
+
+// All hashes share these, because the runtime frees a million small objects of its own too late.
+const encoder = new TextEncoder();
+const textBytes = new Uint8Array(4_096);
+const unusedHasher = sha1.create();
+const hasher = sha1.create();
+const digest = new Uint8Array(sha1.outputLen);
+const digestView = new DataView(digest.buffer);
+
+/** The first 8 bytes of the text's SHA-1. Journals and checkpoints store them. */
+function hashOf(text: string): bigint {
+  unusedHasher._cloneInto(hasher);
+  hasher.update(bytesOf(text)).digestInto(digest);
+  return digestView.getBigUint64(0);
+}
+
+/** The result is valid until the next call. */
+function bytesOf(text: string): Uint8Array {
+  if (MAX_CHAR_BYTES * text.length > textBytes.length) return encoder.encode(text);
+  return textBytes.subarray(0, encoder.encodeInto(text, textBytes).written);
+}
 
 /** A set that takes 8 bytes for each text, so that a small machine can hold a million paths. */
 export class HashSet {
