@@ -1,4 +1,4 @@
-import { Rest } from "../../base/clock.ts";
+import { Rest, sleep } from "../../base/clock.ts";
 import { FleetError, kindOf, messageOf } from "../../base/errors.ts";
 import type { TableName } from "../../model/objects.ts";
 import type { Applied, Change, View } from "../../model/view.ts";
@@ -189,9 +189,10 @@ class ControlLoop {
    * Waits briefly between passes, so that further changes can be batched and the loop does not
    * monopolise the CPU. The wait cannot be cancelled.
    */
-  #pause(): Promise<void> {
+  async #pause(): Promise<void> {
     const { clock } = this.#options;
-    return new Promise((resolve) => clock.after(this.#pace.pauseMs(clock.monotonic()), resolve));
+    const pauseMs = this.#pace.pauseMs(clock.monotonic());
+    if (pauseMs > 0) await sleep(clock, pauseMs);
   }
 
   /**

@@ -100,6 +100,20 @@ Deno.test("changes that arrive together are handled in one pass", async () => {
   assert.ok(rig.ended);
 });
 
+Deno.test("an idle loop decides at once, and gathers the changes that follow", async () => {
+  const rig = new Rig(() => nothing);
+  await rig.pass(100);
+  rig.create("a");
+  await rig.pass(0);
+  assert.deepEqual(rig.takeLooks(), ["a"]);
+  rig.create("b");
+  await rig.pass(1);
+  rig.create("c");
+  assert.deepEqual(rig.takeLooks(), []);
+  await rig.pass(1);
+  assert.deepEqual(rig.takeLooks(), ["b", "c"]);
+});
+
 Deno.test("a deadline triggers one more decision", async () => {
   let due = 0;
   const rig = new Rig((_view, _key, nowMs) =>

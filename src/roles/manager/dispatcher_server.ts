@@ -41,8 +41,8 @@ import { SessionDeadlines } from "./session_deadlines.ts";
  * unanswered hello in a new session, so a slow leader would otherwise collect hellos without limit.
  */
 const MAX_WAITING_WRITES = 10_000;
-/** How long changes to assignments are batched before they are sent to the nodes. */
-const ASSIGNMENT_DELAY_MS = 5;
+/** The least time between two batches of assignments. Changes gather meanwhile. */
+const ASSIGNMENT_GAP_MS = 5;
 type Heartbeat = Extract<FromAgent, { type: "heartbeat" }>;
 export type HeartbeatListener = (nodeId: string, heartbeat: Heartbeat) => void;
 
@@ -77,6 +77,8 @@ export class DispatcherServer implements LeaderWork {
   readonly #connected = new Map<string, AgentSession>();
   /** The sessions with changed assignments. One timer serves them all. */
   readonly #outdated = new Set<AgentSession>();
+  /** The monotonic time from which the next batch of assignments may go. */
+  #nextBatchMs = 0;
   readonly #drains = new Drains((taskId, owner) => this.#connected.get(owner)?.drained(taskId));
   readonly #lost: LostAgents;
   readonly #newer: NewerNodes;
@@ -345,10 +347,11 @@ export class DispatcherServer implements LeaderWork {
     if (this.#outdated.size === 0) {
       const { clock } = this.#options;
       const plannedMs = clock.now();
-      clock.after(ASSIGNMENT_DELAY_MS, () => {
+      clock.after(Math.max(0, this.#nextBatchMs - clock.monotonic()), () => {
         const sessions = [...this.#outdated];
         this.#outdated.clear();
         for (const outdated of sessions) outdated.sendChanges(plannedMs);
+        this.#nextBatchMs = clock.monotonic() + ASSIGNMENT_GAP_MS;
       });
     }
     this.#outdated.add(session);

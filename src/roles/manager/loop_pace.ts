@@ -1,6 +1,6 @@
 /**
- * Minimum time that the loop waits to collect further changes into one batch. Related changes tend
- * to arrive together.
+ * Minimum time between two passes, in which further changes gather. A loop that has been idle for
+ * longer decides at once, because a command waits for each loop in turn.
  */
 const MIN_GATHER_MS = 2;
 /**
@@ -46,7 +46,7 @@ export class LoopPace {
 
   /** How long the loop waits before its next pass. */
   pauseMs(nowMs: number): number {
-    return Math.max(MIN_GATHER_MS, this.#restUntilMs - nowMs);
+    return Math.max(0, this.#restUntilMs - nowMs);
   }
 
   /** How long the next decision about `key` must wait; 0 if it can be made now. */
@@ -67,8 +67,8 @@ export class LoopPace {
   passed(beganMs: number, endedMs: number): void {
     const restEnd = (ms: number, maxMs: number) =>
       Math.min(beganMs + ms + REST_PER_DECISION * Math.max(0, ms - SHORT_MS), endedMs + maxMs);
-    const gatheredMs = endedMs + Math.min(MAX_GATHER_MS, endedMs - beganMs);
-    this.#restUntilMs = Math.max(gatheredMs, restEnd(this.#decidedMs, MAX_REST_MS));
+    const gatherMs = Math.max(MIN_GATHER_MS, Math.min(MAX_GATHER_MS, endedMs - beganMs));
+    this.#restUntilMs = Math.max(endedMs + gatherMs, restEnd(this.#decidedMs, MAX_REST_MS));
     if (this.#slowMs > 0) this.#slowRestUntilMs = restEnd(this.#slowMs, MAX_SLOW_REST_MS);
     this.#decidedMs = this.#slowMs = 0;
   }
