@@ -51,6 +51,30 @@ export function applyToPicture(before: Picture, assignments: Assignments): Pictu
   return { networks, endpoints, services, ...(declared ? { declared } : {}) };
 }
 
+/**
+ * Whether `after` only lacks tasks of the node `here` whose services get no traffic anyway. No
+ * client needs the kernel to follow such a change at once.
+ */
+export function losesOnlyUnservedTasks(before: Picture, after: Picture, here: string): boolean {
+  const isRestSame = after.declared === before.declared &&
+    hasSameEntries(before.networks, after.networks) &&
+    hasSameEntries(before.services, after.services) &&
+    isPartOf(after.endpoints, before.endpoints);
+  if (!isRestSame) return false;
+  const served = new Set(
+    before.endpoints.values().filter(({ serving }) => serving).map(({ serviceId }) => serviceId),
+  );
+  return before.endpoints.entries().every(([id, { nodeId, serviceId }]) =>
+    after.endpoints.has(id) || (nodeId === here && !served.has(serviceId))
+  );
+}
+
+const isPartOf = <T>(part: ReadonlyMap<string, T>, whole: ReadonlyMap<string, T>): boolean =>
+  part.entries().every(([id, value]) => whole.get(id) === value);
+
+const hasSameEntries = <T>(a: ReadonlyMap<string, T>, b: ReadonlyMap<string, T>): boolean =>
+  a.size === b.size && isPartOf(a, b);
+
 function withAllPorts(told: ServiceAssignment): ServiceAssignment {
   if (told.localPorts) return { ...told, ports: asRanges(told.localPorts) };
   const { boundPorts, ...service } = told;

@@ -1,5 +1,6 @@
 import { sleep } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
+import { isSameJson } from "../../base/same_json.ts";
 import type { DesiredNetwork } from "../../core/network/desired_network.ts";
 import type { MeshPorts } from "../../core/network/nftables/senders.ts";
 import type { Runtime } from "../runtime.ts";
@@ -64,7 +65,7 @@ export class BridgePorts {
     this.#mesh = mesh;
   }
 
-  /** Calls `changed` when {@link onMesh} has new ports. */
+  /** Calls `changed` when {@link onMesh} needs other rules. */
   async run(signal: AbortSignal, changed: () => void): Promise<void> {
     const { host, clock, logger } = this.#options;
     const wake = () => this.#due.resolve();
@@ -87,9 +88,9 @@ export class BridgePorts {
   async #readMesh(changed: () => void, signal: AbortSignal): Promise<void> {
     if (!this.#mesh) return;
     const ports = await this.#options.host.meshPorts(this.#mesh, signal);
-    if (JSON.stringify(ports) === JSON.stringify(this.#onMesh)) return;
+    const before = this.#onMesh;
     this.#onMesh = ports;
-    changed();
+    if (!before || needsOtherRules(before, ports)) changed();
   }
 
   /** Logs a failure once. The next audit tries again. */
@@ -103,3 +104,8 @@ export class BridgePorts {
     this.#errors.set(warning, error);
   }
 }
+
+/** A device that is gone from another bridge sends nothing, so it can stay until the next pass. */
+const needsOtherRules = (before: MeshPorts, now: MeshPorts): boolean =>
+  !isSameJson(before.known, now.known) ||
+  !new Set(now.elsewhere).isSubsetOf(new Set(before.elsewhere));

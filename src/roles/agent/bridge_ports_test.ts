@@ -11,6 +11,7 @@ function setUp() {
     portsWithout: 1,
     refuses: false,
     passes: 0,
+    known: [] as { device: string; address: string }[],
     elsewhere: ["veth1"],
     logged: [] as unknown[],
   };
@@ -27,7 +28,7 @@ function setUp() {
         if (node.refuses) throw new Error("refused");
         node.portsWithout = 0;
       },
-      meshPorts: async () => ({ known: [], elsewhere: node.elsewhere }),
+      meshPorts: async () => ({ known: node.known, elsewhere: node.elsewhere }),
       watch: async (tell) => void (plugged = tell),
     },
   });
@@ -81,6 +82,22 @@ Deno.test("only changed ports start a pass, also if hairpin mode fails", async (
     await clock.advance(1_000);
     deepStrictEqual([node.passes, bridgePorts.onMesh?.elsewhere], [passes, [device]]);
   }
+  await stop();
+});
+
+Deno.test("a port that is gone starts a pass only if it had an address on the mesh", async () => {
+  const { clock, node, bridgePorts, plug, stop } = setUp();
+  node.known = [{ device: "veth0", address: "10.0.0.7" }];
+  bridgePorts.update(true, false, { name: "ingress", bridge: "fl-1" });
+  await clock.advance(1_000);
+  node.elsewhere = [];
+  plug();
+  await clock.advance(1_000);
+  deepStrictEqual([node.passes, bridgePorts.onMesh?.elsewhere], [1, []]);
+  node.known = [];
+  plug();
+  await clock.advance(1_000);
+  deepStrictEqual(node.passes, 2);
   await stop();
 });
 

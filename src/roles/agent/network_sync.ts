@@ -1,4 +1,4 @@
-import { Rest, untilBeat } from "../../base/clock.ts";
+import { Rest } from "../../base/clock.ts";
 import { messageOf } from "../../base/errors.ts";
 import { MissingProgram } from "../../base/installed.ts";
 import { hasProxy } from "../../core/network/declared_ports.ts";
@@ -13,7 +13,7 @@ import type { Assignments } from "../../model/calls/session.ts";
 import { AuditNeed, type ChangeWatch } from "./audit_need.ts";
 import type { ConnectionResets } from "./connection_resets.ts";
 import { NetworkPasses, type PassOptions } from "./network_passes.ts";
-import { AUDIT_EVERY_MS, portsPauseMs, retryPauseMs } from "./network_pace.ts";
+import { PassPace, portsPauseMs, retryPauseMs } from "./network_pace.ts";
 import { NetworkWaiters } from "./network_waiters.ts";
 import type { PeerWatch } from "./peer_watch.ts";
 import type { ClosedApps } from "./closed_apps.ts";
@@ -53,6 +53,7 @@ export class NetworkSync {
   readonly #passes: NetworkPasses;
   readonly #waiters: NetworkWaiters;
   readonly #need: AuditNeed;
+  readonly #pace: PassPace;
   readonly #wanted: WantedNetworks;
   #skippedAudits = 0;
   #onSilence: (silent: SilentPeers) => void = () => {};
@@ -89,6 +90,7 @@ export class NetworkSync {
     this.#options = options;
     this.#wanted = new WantedNetworks(options);
     this.#need = new AuditNeed(() => options.watchChanges?.());
+    this.#pace = new PassPace(options.clock);
     this.#passes = new NetworkPasses(options, {
       wanted: () => this.#picture,
       onInForce: (picture) => {
@@ -116,9 +118,14 @@ export class NetworkSync {
   #avoid(silence: Partial<Silence>): void {
     this.#wanted.avoid(silence);
     this.#reweigh();
-    this.#changed = this.#isUrgent = true;
-    this.#rest.wake();
+    this.#isUrgent = true;
+    this.#startPass();
     this.#onSilence(this.#wanted.silent);
+  }
+
+  #startPass(): void {
+    this.#changed = true;
+    this.#rest.wake();
   }
 
   /** Sets the listener for the silent nodes and tasks. */
@@ -153,13 +160,13 @@ export class NetworkSync {
     if (this.#options.limits?.apply(assignments)) this.#changed = true;
     this.#done = done;
     this.#passingLooks = 0;
-    const before = this.#picture;
-    this.#wanted.apply(assignments);
+    const due = this.#wanted.apply(assignments);
+    if (due) this.#pace.changed({ canWait: due === "soon" });
     // Networks that are no longer wanted are about to be removed, so stop treating them as ready.
     // If a task needs such a network again, the task must wait for the next pass.
     this.#passes.dropUnwanted();
     if (assignments.kind === "complete") this.#told = true;
-    if (this.#picture !== before || assignments.kind === "complete") this.#changed = true;
+    if (due === "now") this.#changed = true;
     this.#rest.wake();
   }
 
@@ -185,8 +192,8 @@ export class NetworkSync {
 
   /** Starts an audit at once, because the data path's address or MTU has changed. */
   lookAgain(): void {
-    this.#changed = this.#isOutdated = true;
-    this.#rest.wake();
+    this.#isOutdated = true;
+    this.#startPass();
   }
 
   /** Whether a task of the service gets new connections, as the managers last said. */
@@ -259,6 +266,7 @@ export class NetworkSync {
    */
   async applied(signal: AbortSignal): Promise<void> {
     if (!this.#told || this.#ended.picture === this.#picture) return;
+    if (this.#pace.isLingering) this.#startPass();
     const due = this.#begunPasses + (this.#changed ? 1 : 0);
     const isDone = () => this.#ended.number >= due;
     if (!isDone()) await this.#waiters.until(isDone, signal);
@@ -281,10 +289,7 @@ export class NetworkSync {
         this.#changed ||= this.#isUsed();
         this.#rest.wake();
       }, signal),
-      bridgePorts?.run(signal, () => {
-        this.#changed = true;
-        this.#rest.wake();
-      }),
+      bridgePorts?.run(signal, () => this.#startPass()),
     ]);
     this.#need.reset();
     await this.#passes.settled();
@@ -307,22 +312,23 @@ export class NetworkSync {
   }
 
   async #run(signal: AbortSignal): Promise<void> {
-    const { clock, logger, resets, limits } = this.#options;
+    const { resets, limits } = this.#options;
     signal.addEventListener("abort", () => this.#rest.wake(), { once: true });
-    let nextAudit = clock.monotonic();
     let failures = 0;
     for (;;) {
       if (signal.aborted) return;
       if (this.#isOutdated) this.#passes.forgetObserved();
       this.#isOutdated = false;
+      this.#changed ||= this.#pace.untilLingerEndsMs() === 0;
       const audit = this.#passes.observed === undefined ||
-        (!this.#isUrgent && clock.monotonic() >= nextAudit);
+        (!this.#isUrgent && this.#pace.untilAuditMs() === 0);
       this.#isUrgent = false;
       let retry = false;
       const isDue = this.#told && (this.#changed || (audit && this.#isUsed()));
-      if (isDue && audit) nextAudit = clock.monotonic() + untilBeat(clock, AUDIT_EVERY_MS);
+      if (isDue && audit) this.#pace.planAudit();
       if (isDue && !this.#skipsAudit()) {
         this.#changed = false;
+        this.#pace.passBegins();
         const pass = { picture: this.#picture, number: ++this.#begunPasses };
         try {
           if (resets) await resets.note(pass.picture, signal);
@@ -333,41 +339,39 @@ export class NetworkSync {
           if (signal.aborted) return;
           retry = true;
           this.#passes.forgetObserved();
-          const trouble = messageOf(error);
-          // Log a problem once, not at each attempt, because it may last until an administrator
-          // solves it.
-          if (trouble !== this.#trouble?.sentence) {
-            logger.log(
-              "warn",
-              "the overlay networks of this node could not be brought up to date",
-              {
-                error: trouble,
-              },
-            );
-          }
-          const missing = error instanceof MissingProgram ? error : undefined;
-          this.#trouble = { sentence: trouble, scope: { Kind: "node" }, missing };
+          this.#noteTrouble(error);
         }
         this.#ended = pass;
         this.#waiters.look();
         this.#watchPeers();
       }
       if (retry) this.#passes.forgetObserved();
-      if (this.#changed) continue;
+      if (this.#changed && this.#told) continue;
       this.#tellDone();
       failures = retry ? failures + 1 : 0;
-      const auditMs = Math.max(0, nextAudit - clock.monotonic());
       // Ports that a task is about to release are checked again soon, so that the mesh takes them
       // over quickly.
       const isPassing = this.#passes.results().passingPorts.size > 0;
       const portsMs = isPassing ? portsPauseMs(this.#passingLooks++) : Infinity;
-      const restMs = Math.min(retry ? retryPauseMs(failures) : auditMs, portsMs);
+      const checkMs = retry ? retryPauseMs(failures) : this.#pace.untilAuditMs();
+      const restMs = Math.min(checkMs, portsMs, this.#pace.untilLingerEndsMs());
       // An abort only interrupts a `#rest` that has already begun. So check here whether the signal
       // was aborted during the pass.
       if (signal.aborted) return;
       await this.#rest.take(this.#options.clock, this.#isUsed() || retry ? restMs : Infinity);
       if (retry || isPassing) this.#changed = true;
     }
+  }
+
+  #noteTrouble(error: unknown): void {
+    const sentence = messageOf(error);
+    // Log a problem once, not at each attempt, because it may last until an administrator solves it.
+    if (sentence !== this.#trouble?.sentence) {
+      const text = "the overlay networks of this node could not be brought up to date";
+      this.#options.logger.log("warn", text, { error: sentence });
+    }
+    const missing = error instanceof MissingProgram ? error : undefined;
+    this.#trouble = { sentence, scope: { Kind: "node" }, missing };
   }
 
   /** Whether the pass that is due is only an audit, and one that can find nothing. */

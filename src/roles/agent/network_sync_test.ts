@@ -264,7 +264,7 @@ Deno.test("network sync: a network that is removed while an audit is due does no
     return failures;
   };
   sync.apply(ASSIGNED);
-  await clock.advance(11_000);
+  await clock.advance(16_000);
   const remove = [{ kind: "network", id: "net" }] as const;
   sync.apply({ kind: "incremental", appliesTo: 1, resultsIn: 2, update: [], remove });
   go();

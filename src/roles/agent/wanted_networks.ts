@@ -7,7 +7,12 @@ import {
 import { nameTable } from "../../core/network/names/name_table.ts";
 import { avoiding } from "../../core/network/peers/avoidance.ts";
 import { NO_SILENT_PEERS, type SilentPeers } from "../../core/network/peers/detector.ts";
-import { applyToPicture, EMPTY_PICTURE, type Picture } from "../../core/network/picture.ts";
+import {
+  applyToPicture,
+  EMPTY_PICTURE,
+  losesOnlyUnservedTasks,
+  type Picture,
+} from "../../core/network/picture.ts";
 import type { Assignments } from "../../model/calls/session.ts";
 import type { NameServer } from "./network_host.ts";
 
@@ -58,11 +63,16 @@ export class WantedNetworks {
     return [...this.#silence.nodes].find(([, silence]) => silence === "lost")?.[0];
   }
 
-  apply(assignments: Assignments): void {
-    const assigned = applyToPicture(this.#assigned, assignments);
-    if (assigned === this.#assigned) return;
+  /** Returns when the kernel must follow; undefined if nothing has changed. */
+  apply(assignments: Assignments): "now" | "soon" | undefined {
+    const before = this.#assigned;
+    const assigned = applyToPicture(before, assignments);
+    if (assigned === before) return undefined;
     this.#assigned = assigned;
     this.#show(avoiding(assigned, this.silent));
+    const canWait = assignments.kind === "incremental" &&
+      losesOnlyUnservedTasks(before, assigned, this.#options.nodeId);
+    return canWait ? "soon" : "now";
   }
 
   avoid(silence: Partial<Silence>): void {
