@@ -254,6 +254,34 @@ Deno.test("a node that leaves removes all containers that can be removed", async
   assert.deepEqual([...engine.containers.keys()], [first, second, third]);
 });
 
+Deno.test("the stop of one task makes no other task ask the engine again", async () => {
+  const engine = new FakeEngine();
+  const executor = executorOn(engine);
+  const end = new AbortController();
+  const { signal } = end;
+  const isFollowing = Promise.withResolvers<void>();
+  executor.watchStarts(isFollowing.resolve);
+  const running = executor.run(signal);
+  await isFollowing.promise;
+  const controllers = [1, 2, 3].map((Slot) => executor.controller(makeTask(`t${Slot}`, { Slot })));
+  for (const controller of controllers) {
+    await controller.prepare(signal);
+    await controller.start(signal);
+  }
+  const reads: string[] = [];
+  engine.beforeAnswer = (method, path) => {
+    if (method === "GET" && /\/(bridge|containers\/\w+\/json)$/.test(path)) reads.push(path);
+  };
+  for (const controller of controllers) {
+    await controller.shutdown(signal);
+    assert.equal((await controller.facts()).container?.PID, 0);
+  }
+  const inspections = [...engine.containers.keys()].map((id) => `/containers/${id}/json`);
+  assert.deepEqual(reads, inspections.toSpliced(1, 0, "/networks/bridge"));
+  end.abort();
+  await running;
+});
+
 for (const seconds of [10, 3600]) {
   Deno.test(`tasks that use their grace period of ${seconds} s do not keep others from being stopped`, async () => {
     const engine = new FakeEngine();

@@ -1,6 +1,7 @@
 /** What the controllers of a node's containers share. */
 import type { MountedFile } from "./container_request.ts";
 import type { ContainerNames } from "./container_names.ts";
+import type { EngineStart } from "./ending.ts";
 import type { EngineApi } from "./engine.ts";
 import type { ContainerEvents } from "./events.ts";
 import type { Logger } from "../../base/log.ts";
@@ -21,6 +22,7 @@ export interface ContainerParts {
   readonly engine: EngineApi;
   readonly logger?: Logger;
   readonly events: ContainerEvents;
+  readonly engineStart: EngineStart;
   readonly strays: Strays;
   readonly names?: ContainerNames | undefined;
   readonly images: Images;

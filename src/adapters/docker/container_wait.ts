@@ -9,7 +9,7 @@ import type { ContainerHooks } from "./container_hooks.ts";
 import { stopQuietly } from "./container_stop.ts";
 import { unhealthySentence } from "./container_text.ts";
 import { passesEarly } from "./early_check.ts";
-import { endedBy, engineBegan } from "./ending.ts";
+import { endedBy } from "./ending.ts";
 import { hasEnded, healthOf, type Inspection } from "./inspection.ts";
 import { hasRefusedStart } from "./start_bar.ts";
 import type { TaskContainer } from "./task_container.ts";
@@ -28,8 +28,6 @@ const REPLACED = "another program, such as Watchtower or Portainer, replaced the
 export class ContainerWait {
   readonly #container: TaskContainer;
   readonly #hooks: ContainerHooks;
-  /** When the engine began, which holds until its stream of events breaks. */
-  #engine: { readonly breaks: number; readonly beganMs: number | undefined } | undefined;
   /** The `StartedAt` of the run that has passed an early health check. */
   #passedRun: string | undefined;
 
@@ -147,17 +145,13 @@ export class ContainerWait {
     if (!container) return {};
     const facts = this.#factsOf(container);
     if (!hasEnded(container)) return facts;
-    const { task, parts: { engine, events, strays } } = this.#container;
+    const { task, parts: { engineStart, strays } } = this.#container;
     const { StartedAt, FinishedAt, Status } = container.State;
-    const { breaks } = events;
-    if (this.#engine?.breaks !== breaks) {
-      this.#engine = await engineBegan(engine, signal)
-        .then((beganMs) => ({ breaks, beganMs }), () => undefined);
-    }
+    const engineBeganMs = await engineStart.timeMs(signal);
     return {
       ...facts,
       startedMs: Status === "created" ? 0 : timeMs(StartedAt),
-      engineBeganMs: this.#engine?.beganMs,
+      engineBeganMs,
       ...(hasRefusedStart(container) && { isStartAsked: true }),
       isReplaced: strays.hadStray(task.ID, timeMs(FinishedAt)),
     };

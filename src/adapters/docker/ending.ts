@@ -146,3 +146,28 @@ export async function engineBegan(
   const bornMs = folder?.birthtime?.getTime() ?? 0;
   return Math.max(bornMs, await cleanStartMs(engine, signal) ?? 0) || undefined;
 }
+
+/** Remembers when the engine began, which holds until its stream of events breaks. */
+export class EngineStart {
+  readonly #engine: EngineApi;
+  readonly #events: Pick<ContainerEvents, "breaks">;
+  #known: { readonly breaks: number; readonly beganMs: number | undefined } | undefined;
+
+  constructor(engine: EngineApi, events: Pick<ContainerEvents, "breaks">) {
+    this.#engine = engine;
+    this.#events = events;
+  }
+
+  /** Undefined if the engine does not tell. */
+  async timeMs(signal: AbortSignal): Promise<number | undefined> {
+    const { breaks } = this.#events;
+    if (this.#known?.breaks === breaks) return this.#known.beganMs;
+    try {
+      const beganMs = await engineBegan(this.#engine, signal);
+      this.#known = { breaks, beganMs };
+      return beganMs;
+    } catch {
+      return undefined;
+    }
+  }
+}

@@ -36,6 +36,10 @@ export class ContainerEvents {
   /** By container, until its next start or its removal. Linux has 64 signals. */
   readonly #signals = new Map<string, Set<string>>();
   #count = 0;
+  /** The count after each container's last event. */
+  readonly #changedAt = new Map<string, number>();
+  /** The count after the last time at which any container may have changed. */
+  #allChangedAt = 0;
   #breaks = 0;
 
   /**
@@ -57,13 +61,17 @@ export class ContainerEvents {
   }
 
   /**
-   * A counter that tells callers when their cached `docker inspect` results are stale. It is
-   * incremented on every event, and whenever events may have been missed. The exception is a
-   * container start announced with {@link expectStart}: the caller that starts the container must
-   * discard the cached result itself.
+   * A counter that dates `docker inspect` results. It is incremented on every event, and whenever
+   * events may have been missed. The exception is a container start announced with
+   * {@link expectStart}: the caller that starts the container must discard its result itself.
    */
   get count(): number {
     return this.#count;
+  }
+
+  /** Whether the container may have changed since {@link count} had this value. */
+  hasChangedSince(containerId: string, count: number): boolean {
+    return Math.max(this.#allChangedAt, this.#changedAt.get(containerId) ?? 0) > count;
   }
 
   /** How often the stream has opened or ended, as it does when the engine restarts. */
@@ -150,7 +158,9 @@ export class ContainerEvents {
         this.#noteSignals(Actor.ID, event);
         if (Action === "kill") return;
         if (Action === "start" && this.#starting.delete(Actor.ID)) return;
-        this.#count++;
+        this.#changedAt.set(Actor.ID, ++this.#count);
+        // The map must not keep the ids of removed containers.
+        if (Action === "destroy") this.#doubtAll();
         if (Action === "start") { for (const wake of [...this.#onStart]) wake(); }
         for (const key of [Actor.ID, ALL]) {
           for (const wake of [...this.#watchers.get(key) ?? []]) wake(Actor.ID);
@@ -181,8 +191,13 @@ export class ContainerEvents {
     return due.map(([id]) => id);
   }
 
+  #doubtAll(): void {
+    this.#allChangedAt = ++this.#count;
+    this.#changedAt.clear();
+  }
+
   #wake(ids: readonly string[]): void {
-    this.#count++;
+    this.#doubtAll();
     for (const id of ids) for (const wake of [...this.#watchers.get(id) ?? []]) wake();
     for (const wake of [...this.#onStart]) wake();
   }

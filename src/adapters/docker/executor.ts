@@ -20,6 +20,7 @@ import type { ContainerNames } from "./container_names.ts";
 import type { ContainerParts } from "./container_parts.ts";
 import { containerRoot, describeEngine, type EngineInfo, labelsFiles } from "./description.ts";
 import { type EngineApi, engineCall, engineFind, engineGet, tolerateGone } from "./engine.ts";
+import { EngineStart } from "./ending.ts";
 import { followEvents } from "./event_stream.ts";
 import { ContainerEvents } from "./events.ts";
 import { Images } from "./images.ts";
@@ -121,6 +122,7 @@ export class DockerExecutor implements Executor {
       engine,
       logger,
       events: this.#events,
+      engineStart: new EngineStart(engine, this.#events),
       strays: new Strays(engine, logger, nodeId),
       names: options.names,
       images: new Images(

@@ -29,7 +29,7 @@ export class TaskContainer {
   checkedPid: number | undefined;
   /**
    * The cached inspection result. `at` is the value of `events.count` at the time of the
-   * inspection. The result is stale once the count changes.
+   * inspection. The result is stale after the container's next event.
    */
   #look: { readonly at: number; readonly found: Inspection } | undefined;
 
@@ -134,7 +134,8 @@ export class TaskContainer {
    */
   async inspect(signal: AbortSignal, making = false): Promise<Inspection | undefined> {
     const { engine, events } = this.parts;
-    if (this.#look?.at === events.count) return this.#look.found;
+    const last = this.#look;
+    if (last && !events.hasChangedSince(last.found.Id, last.at)) return last.found;
     const at = events.count;
     const key = this.#id ?? encodeURIComponent(taskName(this.task));
     try {

@@ -29,6 +29,8 @@ const spanKey = ({ protocol, published, count }: PortLimit): string =>
 export class PortLimits {
   readonly #host: LimitsHost;
   readonly #publicSide: () => PublicSide;
+  /** It is read again for new limits and at audits, because each container adds a device to list. */
+  #side: PublicSide | undefined;
   /** By the id of a service or a task. */
   readonly #assigned = new Map<string, readonly PortLimit[]>();
   /** Replaced limits, which stay until the mesh has closed their ports. One for each port. */
@@ -63,7 +65,9 @@ export class PortLimits {
     }
     for (const { id, ports } of fresh) this.#assigned.set(id, ports);
     this.#isTold ||= kind === "complete";
-    return kind === "complete" || replaced.length > 0;
+    const mayHaveChanged = kind === "complete" || replaced.length > 0;
+    if (mayHaveChanged) this.#side = undefined;
+    return mayHaveChanged;
   }
 
   #retire(limits: readonly PortLimit[]): void {
@@ -105,12 +109,14 @@ export class PortLimits {
     return this.#oneAtATime.run(async () => {
       if (!this.#isTold) return;
       const limits = [...this.#retired.values(), ...[...this.#assigned.values()].flat()];
-      const side = this.#publicSide();
+      if (audit) this.#side = undefined;
+      const side = this.#side ??= this.#publicSide();
       try {
         await this.#findSpared(limits, signal);
         const own = limits.flatMap((limit) => withoutPorts(limit, this.#sparedOf(limit)));
         await this.#writeScript(limitsScript(own, side), audit && own.length > 0, signal);
       } catch (error) {
+        this.#side = undefined;
         signal.throwIfAborted();
         // At home the rules are only a precaution, so a kernel without them holds up no app.
         if (limits.some(({ closed }) => !closed || side.isPublic)) throw error;

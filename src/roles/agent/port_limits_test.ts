@@ -8,6 +8,7 @@ class Machine {
   rules = "";
   isBroken = false;
   isPublic = true;
+  addressReads = 0;
   readonly listeners = new Set<string>();
   readonly ofTasks = new Set<string>();
   readonly limits = new PortLimits({
@@ -27,7 +28,10 @@ class Machine {
       return Promise.resolve(new Map(used.map((key) => [key, "a program"])));
     },
     taskPorts: () => Promise.resolve(this.ofTasks),
-  }, () => ({ isPublic: this.isPublic, hasIPv4: this.isPublic, homeInterfaces: [] }));
+  }, () => {
+    this.addressReads++;
+    return { isPublic: this.isPublic, hasIPv4: this.isPublic, homeInterfaces: [] };
+  });
 
   tell(...spans: Pick<PortLimit, "published" | "count">[]): void {
     const ports = spans.map((span): PortLimit => ({ protocol: "tcp", closed: "all", ...span }));
@@ -103,4 +107,18 @@ Deno.test("only addresses of another node's report get into the rules", async ()
     "udp dport { 53 } ip saddr { 192.0.2.0-192.0.2.9 } drop",
     "udp dport { 53 } ip6 saddr { 2001:db8::1 } drop",
   ]);
+});
+
+Deno.test("the machine's addresses are read for new limits and at audits, not at each start", async () => {
+  const machine = new Machine();
+  machine.tell({ published: 80 });
+  await machine.pass();
+  await machine.pass();
+  await machine.limits.ensure(signal);
+  assert.equal(machine.addressReads, 1);
+  await machine.pass(true);
+  assert.equal(machine.addressReads, 2);
+  machine.tell({ published: 81 });
+  await machine.limits.ensure(signal);
+  assert.equal(machine.addressReads, 3);
 });
