@@ -105,3 +105,23 @@ Deno.test("a new address before the first assignments starts no pass", async () 
   deepStrictEqual(done, []);
   await end();
 });
+
+Deno.test("a network that cannot be removed is tried again, and makes no pass an audit", async () => {
+  const { sync, clock, host, work, end } = await nodeWith(task());
+  const [own] = host.state().engineNetworks;
+  const names = { engineId: "e-old", id: "old", name: "old", bridge: "fl-9" };
+  const leftover = { ...own!, ...names, subnet: "10.9.0.0/24", gateway: "10.9.0.2" };
+  host.change({ ...host.state(), engineNetworks: [own!, leftover] });
+  let removals = 0;
+  host.execute = (operations) => {
+    const refused = operations.filter(({ op }) => op === "remove-engine-network");
+    removals += refused.length;
+    return Promise.resolve(refused.map((operation) => ({ operation, reason: "active endpoints" })));
+  };
+  await clock.advance(12_000);
+  const before = { audits: work.audits, removals };
+  sync.apply(updated(task({ serving: true })));
+  await clock.settle();
+  deepStrictEqual([work.audits, removals], [before.audits, before.removals + 1]);
+  await end();
+});

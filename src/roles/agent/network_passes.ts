@@ -246,10 +246,15 @@ export class NetworkPasses {
 
     const lasting = new Set([...plan.problems.keys(), ...pass.refused.keys()]);
     if (this.#readiness.hasUntriedWork(portion)) this.#loop.onWorkLeft();
+    const stuck = failures.map(({ operation }) => operation)
+      .filter((operation) => this.#readiness.isStuckLeftover(operation));
     this.#readiness.planRetries(portion, failures, problems);
     this.#readiness.noteResults(networks, portion, problems, lasting);
     this.dropUnwanted();
-    this.#observed = { ...assume(desired, observed, portion.later), ...inForce };
+    // A leftover can stay for days, and must not turn each pass into an audit.
+    const isForeseen = problems.size === 0 && stuck.length === failures.length;
+    const undone = [...portion.later, { operations: stuck }];
+    this.#observed = isForeseen ? { ...assume(desired, observed, undone), ...inForce } : undefined;
     this.#look(desired, picture, signal);
     this.#options.bridgePorts?.update(this.usable.length > 0, audit, mesh, this.usable);
     this.#options.hardware?.update(this.usable, audit);

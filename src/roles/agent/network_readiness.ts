@@ -1,5 +1,5 @@
 import type { DesiredState } from "../../core/network/desired.ts";
-import type { Plan } from "../../core/network/operations.ts";
+import type { Operation, Plan } from "../../core/network/operations.ts";
 import { portionOf, subjectsOf } from "../../core/network/portion.ts";
 import type { Picture } from "../../core/network/picture.ts";
 import type { NetworkHost } from "./network_host.ts";
@@ -74,6 +74,12 @@ export class NetworkReadiness {
   /** Whether the portion defers work that was not tried yet. Failed work waits for the backoff. */
   hasUntriedWork({ later }: Portion): boolean {
     return later.flatMap(subjectsOf).some((subject) => !this.#failed.has(subject));
+  }
+
+  /** Whether the operation removes an unwanted network that an earlier pass could not remove. */
+  isStuckLeftover(operation: Operation): boolean {
+    return operation.op === "remove-engine-network" && operation.network === undefined &&
+      this.#failed.has(operation.engineId);
   }
 
   /**

@@ -345,7 +345,6 @@ export class NetworkSync {
         this.#waiters.look();
         this.#watchPeers();
       }
-      if (retry) this.#passes.forgetObserved();
       if (this.#changed && this.#told) continue;
       this.#tellDone();
       failures = retry ? failures + 1 : 0;
