@@ -139,9 +139,13 @@ test("after a power cut, the copy runs within 36 s", async (c) => {
   await c.cutPower();
   await c.pass(28_000);
   assert.equal(c.runsOn?.name, undefined);
-  await c.pass(8_000);
-  assert.match(c.message, /of later changes are lost/);
+  await c.pass(5_500);
+  assert(c.world.all("task").find(({ DesiredState }) => DesiredState === "running")?.NodeID);
+  await c.pass(2_500);
   assert(c.runsOn);
+  // The simulated engine takes a random time to confirm the start.
+  await c.pass(1_500);
+  assert.match(c.message, /of later changes are lost/);
 });
 
 test("a new leader counts a lease from its election", async (c) => {
