@@ -1,7 +1,7 @@
 /**
  * Makes a bundle load Node's built-in modules when they are used. Loading them takes a third of a
- * short command's time, and the command line only has them for parts of commander and yaml that it
- * does not use. Commander always needs an event emitter, and gets a small one.
+ * short command's time, and the command line only has them for parts of packages that it does not
+ * use. Commander always needs an event emitter, and gets a small one.
  */
 
 const builtin = (name: string): string => `globalThis.process.getBuiltinModule(${name})`;
@@ -60,6 +60,19 @@ const REWRITES: readonly Rewrite[] = [{
   within: "/yaml/",
   pattern: /__require\("node:buffer"\)/g,
   by: () => lazy("node:buffer"),
+}, {
+  // Without `Buffer` and the shortcut for ASCII, the package decodes as it does in a browser.
+  within: "/@exodus/bytes/",
+  pattern: /^var \{ Buffer(?:: (\w+))? \} = globalThis;$/gm,
+  by: (local = "Buffer") => `var ${local};`,
+}, {
+  within: "/@exodus/bytes/",
+  pattern: /globalThis\.Buffer\b/g,
+  by: () => "undefined",
+}, {
+  within: "/@exodus/bytes/",
+  pattern: /^import \{ isAscii(?: as (\w+))? \} from "node:buffer";$/gm,
+  by: (local = "isAscii") => `var ${local} = () => false;`,
 }];
 
 /** @throws Error if a new version of the bundler or of a package has made a rewrite miss */

@@ -3,7 +3,8 @@
  * memory. Only files, folders and symbolic links are known. Paths and link targets have one
  * character for each byte, because file names need not be UTF-8.
  */
-import { latin1Bytes, latin1Text } from "./latin1.ts";
+// @ts-types="./exodus_bytes.d.ts"
+import { isomorphicDecode, isomorphicEncode } from "@exodus/bytes/encoding-lite.js";
 import { concatBytes } from "./concat_bytes.ts";
 import { FleetError, messageOf } from "./errors.ts";
 import { printableLine } from "./printable.ts";
@@ -53,8 +54,9 @@ type Field = keyof typeof FIELDS;
 const paddingOf = (size: number): number => (BLOCK - size % BLOCK) % BLOCK;
 
 /** Converts between text and the form with one character for each byte. */
-export const toTarPath = (text: string): string => latin1Text(new TextEncoder().encode(text));
-export const fromTarPath = (path: string): string => new TextDecoder().decode(latin1Bytes(path));
+export const toTarPath = (text: string): string => isomorphicDecode(new TextEncoder().encode(text));
+export const fromTarPath = (path: string): string =>
+  new TextDecoder().decode(isomorphicEncode(path));
 
 const broken = (): FleetError =>
   new FleetError(
@@ -103,7 +105,7 @@ function headerOf({ path, type, size, mode, uid, gid, mtime, target }: TarHeader
 }
 
 function paxEntry(values: Readonly<Record<string, string | number>>): Uint8Array {
-  const pax = latin1Bytes(
+  const pax = isomorphicEncode(
     Object.entries(values).map(([key, value]) => paxRecord(key, value)).join(""),
   );
   return concatBytes([
@@ -125,7 +127,7 @@ function blockOf(values: Partial<Record<Field, string | number>>): Uint8Array {
   const write = (field: Field, value: string | number): void => {
     const [offset, length] = FIELDS[field];
     const text = typeof value === "string" ? value : octal(value, length - 1);
-    block.set(latin1Bytes(text.slice(0, length)), offset);
+    block.set(isomorphicEncode(text.slice(0, length)), offset);
   };
   // The checksum is computed with spaces in its own place.
   const all = { ...values, magic: "ustar\x0000", checksum: " ".repeat(8) };
@@ -157,7 +159,7 @@ export async function* readTar(source: AsyncIterable<Uint8Array>): AsyncGenerato
       const end = input.position + size;
       if (flag === PAX_FLAG) {
         if (size > MAX_PAX_BYTES) throw broken();
-        pax = parsePax(latin1Text(await input.exactly(size)));
+        pax = parsePax(isomorphicDecode(await input.exactly(size)));
         const failure = pax.get(FAILURE_KEY);
         if (failure) throw new FleetError("unavailable", printableLine(fromTarPath(failure)));
       } else {
@@ -174,7 +176,7 @@ export async function* readTar(source: AsyncIterable<Uint8Array>): AsyncGenerato
 
 function fieldOf(block: Uint8Array, field: Field): string {
   const [offset, length] = FIELDS[field];
-  return latin1Text(block.subarray(offset, offset + length)).split("\0")[0]!;
+  return isomorphicDecode(block.subarray(offset, offset + length)).split("\0")[0]!;
 }
 
 const numberOf = (block: Uint8Array, field: Field, pax: ReadonlyMap<string, string>): number =>

@@ -1,3 +1,5 @@
+// @ts-types="./exodus_bytes.d.ts"
+import { getBOMEncoding } from "@exodus/bytes/encoding-lite.js";
 import { FleetError } from "./errors.ts";
 
 /**
@@ -6,7 +8,7 @@ import { FleetError } from "./errors.ts";
  * @throws FleetError invalid, with the line number
  */
 export function fileText(name: string, whole: Uint8Array): string {
-  const encoding = markedEncoding(whole);
+  const encoding = getBOMEncoding(whole) ?? "utf-8";
   // A zero byte is a fault already, so the rest of a large binary file need not be decoded.
   const zeroAt = encoding === "utf-8" ? whole.indexOf(0) : -1;
   const bytes = zeroAt < 0 ? whole : whole.subarray(0, zeroAt + 1);
@@ -22,9 +24,4 @@ export function fileText(name: string, whole: Uint8Array): string {
     "invalid",
     `${name}:${line}: this line is not UTF-8: save the file as UTF-8`,
   );
-}
-
-function markedEncoding([first, second]: Uint8Array): "utf-8" | "utf-16le" | "utf-16be" {
-  if (first === 0xff && second === 0xfe) return "utf-16le";
-  return first === 0xfe && second === 0xff ? "utf-16be" : "utf-8";
 }

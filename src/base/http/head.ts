@@ -1,5 +1,6 @@
 /** The head of an HTTP/1 message: its first line and its headers (RFC 9112). */
-import { latin1Text } from "../latin1.ts";
+// @ts-types="../exodus_bytes.d.ts"
+import { isomorphicDecode } from "@exodus/bytes/encoding-lite.js";
 import type { Duplex } from "../duplex.ts";
 
 /** No real peer sends this much, so a longer head is an attack or an accident. */
@@ -39,7 +40,7 @@ export function headEnd(bytes: Uint8Array, seen = 0): number {
 
 /** `bytes` is a whole head, with its blank line. */
 export function splitHead(bytes: Uint8Array): Head {
-  const [firstLine = "", ...lines] = latin1Text(bytes).slice(0, -BLANK_LINE.length)
+  const [firstLine = "", ...lines] = isomorphicDecode(bytes).slice(0, -BLANK_LINE.length)
     .split("\r\n");
   const headers = lines.filter((line) => HEADER_LINE.test(line)).map(nameAndValue);
   return { firstLine, headers, isMalformed: headers.length < lines.length };

@@ -1,5 +1,4 @@
 import { FleetError } from "../errors.ts";
-import { latin1Bytes } from "../latin1.ts";
 
 const WORD = /^[\x21-\x7e\xa0-\xff]+$/;
 const VALUE = /^[\t\x20-\xff]*$/;
@@ -21,7 +20,7 @@ export function encodeHead({ method, target, version = "1.1", headers }: {
     if (!WORD.test(name) || !VALUE.test(value)) throw malformed(`header ${JSON.stringify(name)}`);
     text += `${name}: ${value}\r\n`;
   }
-  return latin1Bytes(`${text}\r\n`);
+  return Uint8Array.from(`${text}\r\n`, (char) => char.charCodeAt(0));
 }
 
 const malformed = (part: string): FleetError =>
