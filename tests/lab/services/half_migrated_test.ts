@@ -66,7 +66,8 @@ Deno.test("fleet beside Docker Compose", async (t) => {
       assert.deepEqual([found?.Status, found?.Node, more, Silent], ["running(1)", "h2", [], []]);
       await sh(/"(.*)"/.exec(found!.Before!)![1]!);
       await until("h2 manages", async () => (await attempt("fleet node ls", "h2")).code === 0);
-      await sh(found!.Command, "h2");
+      // A person confirms the takeover on a terminal.
+      await sh(found!.Command.replace("fleet up", "fleet up --yes"), "h2");
       await answers("curl -s http://127.0.0.1:8410/", "blog");
       assert.deepEqual((await list()).Projects, []);
     });
