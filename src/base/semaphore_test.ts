@@ -44,3 +44,14 @@ Deno.test("work that hangs gives its place to others after a time, and only once
   assert.equal(semaphore.waiting, 1);
   await Promise.all(later);
 });
+
+Deno.test("urgent work goes ahead of the work that waits", async () => {
+  const semaphore = new Semaphore(1);
+  const started: string[] = [];
+  const run = (name: string, isUrgent: boolean) =>
+    semaphore.run(async () => void started.push(name), { isUrgent });
+  const runs = [run("first", false), run("worker", false), run("db", true), run("web", true)];
+  assert.equal(semaphore.waiting, 3);
+  await Promise.all(runs);
+  assert.deepEqual(started, ["first", "db", "web", "worker"]);
+});

@@ -6,6 +6,7 @@ import {
   type TaskFacts,
   TemporaryError,
 } from "../../core/task/controller.ts";
+import { startsFirst } from "../../core/task/start_order.ts";
 import { followsCompose } from "../../model/stacks/compose_labels.ts";
 import { timeMs } from "../../model/meta.ts";
 import type { StopGrace, Task } from "../../model/tasks/task.ts";
@@ -149,7 +150,7 @@ export class ContainerController implements Controller {
           }, signal);
           throw error;
         }
-      })
+      }, { isUrgent: startsFirst(this.#task) })
     );
   }
 

@@ -1,5 +1,6 @@
 /** Creates a task's container, or makes an existing one ready to start. */
 import { StartError, TemporaryError } from "../../core/task/controller.ts";
+import { startsFirst } from "../../core/task/start_order.ts";
 import { settingsOf } from "../../model/containers/container_settings.ts";
 import type { Mount } from "../../model/containers/container_spec.ts";
 import { composeImages } from "../../model/containers/container_name.ts";
@@ -84,7 +85,7 @@ export async function createContainer(
         return await connectMissing(engine, task, found, networks.endpoints);
       }
       if (!several) await connect(engine, container.id!, networks.endpoints.slice(1));
-    })
+    }, { isUrgent: startsFirst(task) })
   );
 }
 

@@ -4,6 +4,7 @@ import {
   isOptional,
   type ServiceDependency,
 } from "../../model/services/dependencies.ts";
+import { dataNames } from "../../model/data/task_data.ts";
 import { timeMs } from "../../model/meta.ts";
 import { ownerNames } from "../../model/services/sharing.ts";
 import type { Task } from "../../model/tasks/task.ts";
@@ -18,6 +19,15 @@ export const forerunners = (task: Task): ServiceDependency[] => [
     .filter(({ condition }) => condition !== "service_completed_successfully"),
   ...ownerNames(task.Spec).map((name) => ({ name, condition: "service_started" as const })),
 ];
+
+/**
+ * Whether the task goes ahead when many start at once. Visitors wait for a task with a port or with
+ * data, and a task with forerunners has waited already.
+ */
+export function startsFirst(task: Task): boolean {
+  const ports = task.EndpointSpec?.Ports ?? [];
+  return ports.length > 0 || dataNames(task).length > 0 || forerunners(task).length > 0;
+}
 
 const isComing = ({ DesiredState, Status }: Task): boolean =>
   (DesiredState === "ready" || DesiredState === "running") && Status.State !== "complete" &&

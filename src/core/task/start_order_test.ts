@@ -3,7 +3,7 @@ import { makeTask } from "@/tests/support/make_task.ts";
 import { DEPENDS_LABEL } from "../../model/services/dependencies.ts";
 import type { Task } from "../../model/tasks/task.ts";
 import type { View } from "../../model/view.ts";
-import { awaitedOnNode } from "./start_order.ts";
+import { awaitedOnNode, startsFirst } from "./start_order.ts";
 
 function waits(condition: string, db: Partial<Task>, State = "ready", nowMs = 60_000): boolean {
   const Labels = { [DEPENDS_LABEL]: `db=service_${condition}` };
@@ -27,4 +27,13 @@ Deno.test("a task waits only for a dependency that is on its way", () => {
   assert(waits("started", {}, "ready", 10_100), "its node has not reported since its hello");
   assert(!waits("started", { DesiredState: "shutdown", Status: { State: "shutdown" } }));
   assert(!waits("completed_successfully", { Status: { State: "pending" } }));
+});
+
+Deno.test("a task with a port, data or a dependency starts before a plain worker", () => {
+  const Mounts = [{ Type: "volume" as const, Source: "rows", Target: "/rows" }];
+  const Labels = { [DEPENDS_LABEL]: "db=service_started" };
+  assert(startsFirst(makeTask("proxy", { EndpointSpec: { Ports: [{ TargetPort: 80 }] } })));
+  assert(startsFirst(makeTask("db", { Spec: { ContainerSpec: { Mounts } } })));
+  assert(startsFirst(makeTask("web", { ServiceAnnotations: { Name: "web", Labels } })));
+  assert(!startsFirst(makeTask("worker")));
 });
