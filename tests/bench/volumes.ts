@@ -1,6 +1,6 @@
 import { must } from "@/src/adapters/lab_hosts/process.ts";
 import type { LabHost } from "@/src/adapters/lab_hosts/host.ts";
-import { exists } from "@/src/features/volumes/disks/adapters/folders.ts";
+import { isEmpty } from "@/src/features/volumes/disks/adapters/folders.ts";
 import type { Volume } from "@/src/model/data/volume.ts";
 import { FleetLab } from "../lab/support/fleet_lab.ts";
 import { until } from "../support/until.ts";
@@ -37,7 +37,8 @@ async function manyFiles(count: number): Promise<void> {
     });
     const move = await measure(pids, folder, async () => {
       await lab.fleet("h1", "stack", "move", "many", "h2");
-      await until("the old data is set aside", () => !exists(data), SET_ASIDE_MS);
+      // The emptied volume can stay.
+      await until("the old data is set aside", () => isEmpty(data), SET_ASIDE_MS);
     });
     const { Mountpoint } = await lab.get<{ Mountpoint: string }>("h2", "/volumes/many_data");
     await must(["diff", "-r", Mountpoint, `${folder}/copy`], { timeoutMs: 600_000 });
