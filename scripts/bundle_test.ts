@@ -17,7 +17,7 @@ interface Work {
 const LIMITS: Readonly<Record<string, Work>> = {
   "compose ps": { files: 9, kib: 1_000, requests: 5 },
   "compose logs": { files: 8, kib: 1_000, requests: 3 },
-  "compose up -d": { files: 12, kib: 1_550, requests: 13 },
+  "compose up -d": { files: 12, kib: 1_550, requests: 7 },
   "compose restart web": { files: 12, kib: 1_400, requests: 6 },
   "node ls": { files: 10, kib: 1_150, requests: 3 },
 };

@@ -13,7 +13,7 @@ import type { ReadStack } from "@/src/features/stacks/read/client/read_compose.t
 import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { followWithMembers, isOwner } from "../compose/until_started.ts";
-import { addressLines, untilPortsOpen } from "./addresses.ts";
+import { addressLines, afterPending, readEntrances, untilPortsOpen } from "./addresses.ts";
 import { addProjectFlags, composeFlags } from "./project_flags.ts";
 import { providing } from "./providers.ts";
 import type { Selection } from "@/src/features/stacks/request/request.model.ts";
@@ -123,13 +123,14 @@ export async function up(
   const allFlags = { ...(specs.some(isOwner) && { follow }), ...flags, ...orphans };
   const code = await deployFiles(context, input, allFlags, { selection });
   if (code || given.dryRun) return code;
-  const hasWaited = flags.until === "healthy";
-  if (hasWaited) {
-    const timeoutMs = given.waitTimeout ? given.waitTimeout / NS_PER_MS : DEFAULT_TIMEOUT_MS;
+  const timeoutMs = given.waitTimeout ? given.waitTimeout / NS_PER_MS : DEFAULT_TIMEOUT_MS;
+  const opened = flags.until === "healthy" &&
     await untilPortsOpen(context, stack, { keys: services, timeoutMs });
-  }
   if (given.quiet) return code;
-  for (const line of await addressLines(context, stack, hasWaited)) context.print(line);
+  const entrances = opened
+    ? await afterPending(context, stack, opened)
+    : await readEntrances(context, stack);
+  for (const line of addressLines(stack, entrances)) context.print(line);
 }
 
 /** The flags of `up` in the terms of `fleet stack deploy`. */

@@ -142,8 +142,8 @@ Deno.test("a plain up succeeds only once the port of a domain is open", async ()
     let looks = 0;
     await using cluster = new CliCluster({
       answer: ({ path }) =>
-        path.endsWith("/served")
-          ? { Ports: [], Domains: [], Shut: shutAt(looks++) || undefined }
+        path.endsWith("/entrances")
+          ? [{ Name: "work_web", Addresses: [], Notes: [], Shut: shutAt(looks++) || undefined }]
           : undefined,
     });
     const { code, err } = await cluster.fleet(`up ${args}`, { files });

@@ -36,10 +36,6 @@ export type ApiNode = Omit<Node, "Role"> & {
   readonly ManagerStatus?: ManagerStatus;
   /** Whole days until the node's certificate expires; negative once it has expired. */
   readonly CertificateDaysLeft?: number;
-  /** Published ports with a problem on this node, as `53/udp`. */
-  readonly ClosedPorts?: readonly string[];
-  /** The node's own address, if `Status.Addr` is that of its router. */
-  readonly LanAddr?: string;
   /** By its agent's last report, the node's Docker Engine is stopped. */
   readonly EngineStopped?: boolean;
 };

@@ -1,5 +1,4 @@
 import { daysLeft } from "../pki/renewal_schedule.ts";
-import { lanAddressOf } from "../../model/networks/internet_addresses.ts";
 import { metaOf, timeMs } from "../../model/meta.ts";
 import type { Node } from "../../model/nodes/node.ts";
 import type { ManagerState } from "../../model/cluster/manager_state.ts";
@@ -7,8 +6,7 @@ import { withoutEmpty } from "./task_spec.ts";
 
 /**
  * A node as Docker's API shows it. For a manager, the result includes its raft status. The
- * certificate's expiry, the closed ports, the address in a LAN and a stopped engine are fleet
- * extensions.
+ * certificate's expiry and a stopped engine are fleet extensions.
  */
 export function nodeJson(
   node: Node,
@@ -18,10 +16,7 @@ export function nodeJson(
   // If the status has no message, show why the node cannot have overlay networks.
   const message = node.Status.Message || node.Description?.Overlay?.Problem;
   const member = managers.managers.find(({ nodeId }) => nodeId === node.ID);
-  const ClosedPorts = (node.Description?.Overlay?.Scopes ?? [])
-    .flatMap(({ Kind, Port }) => Kind === "port" && Port ? [Port] : []);
   const isEngineStopped = node.Description?.Faults?.["engine-stopped"] !== undefined;
-  const LanAddr = lanAddressOf(node);
   return {
     ...metaOf(node),
     Spec: {
@@ -51,8 +46,6 @@ export function nodeJson(
         },
       }
       : {}),
-    ...(ClosedPorts.length > 0 ? { ClosedPorts } : {}),
-    ...(LanAddr ? { LanAddr } : {}),
     ...(isEngineStopped ? { EngineStopped: true } : {}),
     ...(node.ReportedHostname ? { ReportedHostname: node.ReportedHostname } : {}),
     ...(node.CertificateExpiry === undefined ? {} : {

@@ -35,7 +35,7 @@ export class LiveWorld implements AsyncDisposable {
     // The history of events watches the store for good.
     this.#waits = 0;
     this.#agent = new FakeAgent(async ({ method, path, query, body }) => {
-      if (path === "/containers/json") return [];
+      if (path === "/containers/json" || path.endsWith("/entrances")) return [];
       return path.endsWith("/served")
         ? refusal(404, "page not found")
         : this.#serve(method, `${path}?${new URLSearchParams(query)}`, body);

@@ -30,3 +30,18 @@ export interface Served {
     readonly IsNew?: true;
   })[];
 }
+
+/** A domain, or a published port at one node. */
+export interface Address extends Sighting, Pick<Served["Domains"][number], "On" | "IsNew"> {
+  readonly Url: string;
+}
+
+/** Where visitors reach a service that has a domain or a published port. */
+export interface Entrance extends Pick<Served, "Shut"> {
+  /** The service's name. */
+  readonly Name: string;
+  /** Empty while no task runs. */
+  readonly Addresses: readonly Address[];
+  /** Sentences on the public nodes that keep its ports from the internet. */
+  readonly Notes: readonly string[];
+}

@@ -16,7 +16,7 @@ import { type Route, route } from "@/src/api/routes/route.ts";
 import { PROXY_CALLS } from "../model/proxy_calls.ts";
 import { DASHBOARD_SERVICE } from "../core/web_assignments.ts";
 import { checkConfirmed, watchAccess } from "../enforced_access.handlers.ts";
-import { closedPortsRoute, servedRoute } from "./served.ts";
+import { closedPortsRoute, entrancesRoute, servedRoute } from "./served.ts";
 import { seenBy, withoutHiddenNames } from "@/src/api/sight/narrowed_view.ts";
 import type { Person } from "@/src/model/access/person.ts";
 import { lookUp } from "@/src/api/routes/lookup.ts";
@@ -86,6 +86,7 @@ export const domainRoutes: readonly Route[] = [
     },
   }),
   servedRoute,
+  entrancesRoute,
   closedPortsRoute,
   route("GET /fleet/domains/settings", "Show the settings of domains", {
     serve: (c, { backend }) => read(c, backend, settings),

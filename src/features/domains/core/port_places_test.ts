@@ -1,8 +1,9 @@
 import assert from "node:assert/strict";
-import type { ApiNode, ApiTask } from "@/src/client/api_types.ts";
+import type { Node } from "@/src/model/nodes/node.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
 import type { PortConfig } from "@/src/model/services/service_spec.ts";
 import type { ListedFloating } from "@/src/features/floating/model/floating.ts";
-import { portPlaces } from "./addresses.ts";
+import { portPlaces } from "./port_places.ts";
 
 const PORT: PortConfig = { PublishedPort: 25, TargetPort: 25, Protocol: "tcp" };
 const LOCAL = { "fleet.source": "node-local" };
@@ -19,19 +20,19 @@ function places(
     ID: `${n}`,
     Spec: { Name: `h${n}`, Labels: { "fleet.mesh": mesh } },
     Status: { Addr: `192.0.2.${n}` },
-    ClosedPorts: n === closedOn ? ["25/tcp"] : [],
+    Description: { Overlay: { Scopes: n === closedOn ? [{ Kind: "port", Port: "25/tcp" }] : [] } },
   }));
   const ContainerSpec = { Labels: bound ? { "fleet.ports": `${bound}:25:25` } : {} };
   const Spec = { Labels, TaskTemplate: { ContainerSpec }, EndpointSpec: { Ports: [PORT] } };
-  const task = { NodeID: "2", Status: {} } as ApiTask;
-  return portPlaces(
-    { Spec, Endpoint: { Ports: [PORT] } },
-    [task],
-    nodes as unknown as ApiNode[],
-    "1",
+  const task = { NodeID: "2", Status: {} } as Task;
+  return portPlaces({
+    service: { Spec, Endpoint: { Ports: [PORT] } },
+    running: [task],
+    nodes: nodes as unknown as Node[],
+    ownId: "1",
     floating,
-  )
-    .map(({ place, isKnown }) => isKnown ? place : `${place}?`).join();
+    closed: [],
+  }).map(({ place, isKnown }) => isKnown ? place : `${place}?`).join();
 }
 
 Deno.test("up prints a port only where it answers", () => {
@@ -56,7 +57,14 @@ Deno.test("up prints the floating address if the port answers at its holder", ()
 });
 
 Deno.test("up prints the own address of a node at home, and not that of its router", () => {
-  const nodes = [{ ID: "1", Spec: {}, Status: { Addr: "198.51.100.9" }, LanAddr: "192.168.1.5" }];
+  const Tunnel = { Addrs: ["192.168.1.5"] };
+  const nodes = [{
+    ID: "1",
+    Spec: {},
+    Status: { Addr: "198.51.100.9" },
+    Tunnel,
+  }] as unknown as Node[];
   const service = { Spec: { EndpointSpec: { Ports: [PORT] } }, Endpoint: { Ports: [PORT] } };
-  assert.equal(portPlaces(service, [], nodes as ApiNode[], "1")[0]?.place, "192.168.1.5:25");
+  const [shown] = portPlaces({ service, running: [], nodes, ownId: "1", floating: [], closed: [] });
+  assert.equal(shown?.place, "192.168.1.5:25");
 });
