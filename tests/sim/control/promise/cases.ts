@@ -25,6 +25,9 @@ const BEHIND_FORWARDING_ROUTER: Partial<PromiseOptions> = {
   apps: [{ ...SHOP, home: 2 }],
 };
 
+/** With some seeds, a failover has so much time to spare that a wait for the router goes unnoticed. */
+const SEED_WITHOUT_SLACK = 2;
+
 export const CASES: Readonly<Record<string, Partial<PromiseOptions>>> = {
   "a dead data disk fails over": { apps: [{ ...SHOP, data: "both" }], events: ["data disk dies"] },
   "a small app loses no more than its early copies promise": {
@@ -66,6 +69,7 @@ export const CASES: Readonly<Record<string, Partial<PromiseOptions>>> = {
     events: ["power cut of the first machine"],
   },
   "a router that answers prevents no failover": {
+    seed: SEED_WITHOUT_SLACK,
     managers: 1,
     hasNat: true,
     apps: [{ ...SHOP, home: 2 }],
@@ -73,6 +77,7 @@ export const CASES: Readonly<Record<string, Partial<PromiseOptions>>> = {
   },
   "a router that forwards its ports and answers pings prevents no failover": {
     ...BEHIND_FORWARDING_ROUTER,
+    seed: SEED_WITHOUT_SLACK,
     events: ["power cut"],
   },
   "a machine without its agent answers through its router, and stays the only writer": {
