@@ -24,14 +24,16 @@ const NOT_WEB = [
 ];
 const HTTPS_PORTS = [443, 8443, 9443];
 
+/** Whether a browser can probably open the port. */
+export const opensInBrowser = ({ TargetPort = 0, Protocol = "tcp", Count }: PortConfig): boolean =>
+  Protocol === "tcp" && Count === undefined && !NOT_WEB.includes(TargetPort);
+
 /** Where a published port answers: a URL, or `HOST:PORT` if no browser opens it. */
-export function portUrl(
-  host: string,
-  { PublishedPort, TargetPort = 0, Protocol = "tcp", Count }: PortConfig,
-): string {
+export function portUrl(host: string, port: PortConfig): string {
+  const { PublishedPort, TargetPort = 0, Protocol = "tcp", Count } = port;
   const hostText = host.includes(":") ? `[${host}]` : host;
   const hostAndPort = `${hostText}:${spanText(PublishedPort ?? 0, Count)}`;
   if (Protocol !== "tcp") return `${hostAndPort}/${Protocol}`;
-  if (Count !== undefined || NOT_WEB.includes(TargetPort)) return hostAndPort;
+  if (!opensInBrowser(port)) return hostAndPort;
   return `${HTTPS_PORTS.includes(TargetPort) ? "https" : "http"}://${hostAndPort}`;
 }

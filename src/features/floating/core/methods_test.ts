@@ -189,6 +189,15 @@ Deno.test("messages name the floating address if it leads to the app", () => {
   assert.equal(visitorsAdvice(tx, "proxy", tx.get("node", "n1")!, ["proxy"]), undefined);
 });
 
+Deno.test("an app's address is one that a browser opens, if it has one", () => {
+  const { tx, run } = homeLab();
+  const ports = { dns: 53, database: 5432, web: 8080, admin: 9000 };
+  for (const [id, port] of Object.entries(ports)) run(id, port, "n1");
+  const addressOf = (...ids: string[]) => appAddress(tx, ids.map((id) => tx.get("service", id)!));
+  assert.equal(addressOf("dns", "admin", "database", "web"), `http://${name}:8080`);
+  assert.equal(addressOf("database", "dns"), `${name}:53`);
+});
+
 Deno.test("a move sends the router to one machine only if there is no floating address", () => {
   const { tx, run } = homeLab();
   run("proxy", 443, "n1");

@@ -4,7 +4,7 @@ import { type Node, nodeName } from "@/src/model/nodes/node.ts";
 import { hasLocalMesh } from "@/src/model/ports/node_mesh.ts";
 import { portAddresses } from "@/src/model/ports/port_addresses.ts";
 import { isLocalPort } from "@/src/model/ports/port_source.ts";
-import { portUrl } from "@/src/model/ports/port_url.ts";
+import { opensInBrowser, portUrl } from "@/src/model/ports/port_url.ts";
 import { seesClientsElsewhere } from "@/src/model/ports/publishing.ts";
 import { servedPorts } from "@/src/model/ports/served_ports.ts";
 import type { Service } from "@/src/model/services/service.ts";
@@ -26,13 +26,17 @@ export function appAddress(view: View, services: readonly Service[]): string | u
   const ports = services.flatMap((service) =>
     servedPorts(service).filter(({ PublishedPort }) => PublishedPort)
       .map((port) => ({ service, port }))
-  ).sort((a, b) => portRank(a.port) - portRank(b.port));
+  ).sort((a, b) => byUseToPeople(a.port, b.port));
   for (const { service, port } of ports) {
     const host = hostOf(view, service, port);
     if (host) return portUrl(host, port);
   }
   return undefined;
 }
+
+/** A web page comes before a lower port for DNS, SSH or a database. */
+const byUseToPeople = (a: PortConfig, b: PortConfig): number =>
+  Number(opensInBrowser(b)) - Number(opensInBrowser(a)) || portRank(a) - portRank(b);
 
 function hostOf(view: View, service: Service, port: PortConfig): string | undefined {
   const bound = portAddresses(service.Spec)(port);
