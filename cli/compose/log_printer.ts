@@ -1,5 +1,6 @@
 /** Prints the logs of a project as Docker Compose does: `web-1  | text`. */
 import { concatBytes } from "@/src/base/concat_bytes.ts";
+import { FleetError } from "@/src/base/errors.ts";
 import { readLines } from "@/src/base/lines.ts";
 import { readLogBatches } from "@/src/base/log_frames.ts";
 import { printableLine } from "@/src/base/printable.ts";
@@ -47,6 +48,8 @@ const [SPACE, NEWLINE] = [32, 10];
 const MAX_TERMINAL_LINE = 1024 * 1024;
 /** The next look at a log begins this long before its newest line: nodes' clocks differ. */
 const OVERLAP_MS = 5_000;
+/** The pause before a log that broke off is requested again. */
+const RECONNECT_MS = 500;
 /** The most logs that are requested while an earlier one is still printed. */
 const MAX_OPEN_LOGS = 8;
 const encoder = new TextEncoder();
@@ -107,12 +110,27 @@ export class LogPrinter {
     const positions = () => [...this.#positions.get(one.service.ID)?.values() ?? []];
     const before = ({ time }: Position) => (Date.parse(time) || 0) - OVERLAP_MS;
     const firstMs = Math.max(Number(since) * 1000, ...positions().map(before));
-    await this.#printNew(one, firstMs, this.#closed.signal);
-    // The log of a busy task can be far behind the others.
-    const lastMs = Math.max(...positions().map(({ readAtMs }) => readAtMs));
-    const busy = positions().filter(({ readAtMs }) => readAtMs >= lastMs - OVERLAP_MS);
-    const restMs = busy.length > 0 ? Math.min(...busy.map(before)) : firstMs;
-    await this.#printNew(one, Math.max(firstMs, restMs));
+    const restMs = (): number => {
+      // The log of a busy task can be far behind the others.
+      const lastMs = Math.max(...positions().map(({ readAtMs }) => readAtMs));
+      const busy = positions().filter(({ readAtMs }) => readAtMs >= lastMs - OVERLAP_MS);
+      return busy.length > 0 ? Math.max(firstMs, Math.min(...busy.map(before))) : firstMs;
+    };
+    await this.#followAcrossRestarts(one, restMs);
+    await this.#printNew(one, restMs());
+  }
+
+  /** The command outlasts a restart of the agent, so a log that broke off must go on too. */
+  async #followAcrossRestarts(one: ProjectService, sinceMs: () => number): Promise<void> {
+    const { signal } = this.#closed;
+    do {
+      try {
+        return await this.#printNew(one, sinceMs(), signal);
+      } catch (error) {
+        if (!(error instanceof FleetError && error.kind === "unavailable")) throw error;
+      }
+      await this.#context.env.sleep(RECONNECT_MS, signal).catch(() => {});
+    } while (!signal.aborted);
   }
 
   /** Requests the log at once, but prints and returns only after `earlier`. */

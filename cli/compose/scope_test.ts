@@ -110,6 +110,28 @@ Deno.test("logs -f loses no line that has the time of the last one before a brea
   assert.equal((await fleet("logs -f --no-log-prefix --tail 9")).out, "one\ntwo\nthree\n");
 });
 
+Deno.test("logs -f goes on after the agent has gone away in the middle of a log", async () => {
+  const lines = [["a", 1, "one\n"], ["a", 2, "two\n"]] as const;
+  async function* brokenOff() {
+    yield await logAnswer(lines.slice(0, 1)).bytes();
+    throw new Error("the agent is killed");
+  }
+  let asked = 0;
+  let stopping: Promise<unknown> | undefined;
+  await using cluster = composeCluster({
+    answer(request) {
+      if (!noLogs(request)) return undefined;
+      if (++asked === 1) return new Response(ReadableStream.from(brokenOff()));
+      stopping ??= fleet("stop");
+      return logAnswer(lines);
+    },
+  });
+  const fleet: ReturnType<typeof typing> = typing(cluster, "services: {db: {image: x}}");
+  await fleet("up -d");
+  assert.equal((await fleet("logs -f --no-log-prefix")).out, "one\ntwo\n");
+  await stopping;
+});
+
 Deno.test("up returns only when the containers that it removes have ended", async () => {
   const file = "services: {db: {image: x}, web: {image: x}}";
   for (
