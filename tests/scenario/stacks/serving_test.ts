@@ -158,6 +158,25 @@ Deno.test("the first deployment of a program that always crashes fails, however 
   }
 });
 
+Deno.test("after a crash, a short run is no success of fleet up", async () => {
+  const upWith = async (laterSeconds: number) => {
+    await using world = await StackWorld.start();
+    let runs = 0;
+    // Each run reads `ends` once.
+    const program = {
+      get ends() {
+        return runs++ === 0 ? 0.1 : laterSeconds;
+      },
+    };
+    world.programs["app:1"] = () => program;
+    const File = shop({ image: "app:1", restart: "always" });
+    const first = await world.deploy(File, { Goal: "healthy" });
+    return (await world.follow(first)).ok;
+  };
+  assert.equal(await upWith(1.5), false);
+  assert.equal(await upWith(3_600), true);
+});
+
 Deno.test("a service waits with the database that it depends on, and others leave the machine", async () => {
   const services = { db: "volumes: [a:/d]", web: "depends_on: [db]", cache: "" };
   const project = await new Project().up(services, "n2");

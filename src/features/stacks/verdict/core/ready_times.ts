@@ -4,6 +4,8 @@
  */
 import { NS_PER_MS } from "@/src/base/duration.ts";
 import { isRollingOut } from "@/src/model/services/service.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import { withCrashes } from "@/src/model/tasks/task_restarts.ts";
 import type { Subject } from "./assessed_service.ts";
 
 /** Tasks must run for this long, unless the service has a monitor time. */
@@ -51,11 +53,16 @@ export function goalNeedsHealth({ deployment, neededAs }: Subject): boolean {
   return neededAs.some(({ condition, required }) => required && condition === "service_healthy");
 }
 
-function goalNeedsMonitorTime({ deployment, service, isChanged }: Subject): boolean {
+function goalNeedsMonitorTime({ deployment, service, state, isChanged }: Subject): boolean {
   // `FailsFast` marks a takeover from Compose or a safe update.
   if (deployment.Goal === "stable" || deployment.FailsFast) return true;
+  // A program that keeps crashing can outlast the quick wait, above all on a slow machine.
+  if (deployment.Goal === "healthy" && withCrashes(state.tasks).some(isCrash)) return true;
   return isChanged && Boolean(service.Spec.UpdateConfig);
 }
+
+const isCrash = ({ Status, RunningAt }: Task): boolean =>
+  Status.State === "failed" && RunningAt !== undefined;
 
 const isUpdating = ({ isChanged, service }: Subject): boolean => isChanged && isRollingOut(service);
 
