@@ -71,7 +71,10 @@ Deno.test("a stack is backed up, restored and moved as one", async (t) => {
     });
 
     await t.step("a stack moves as one, or not at all", async () => {
-      assert.match(await typed("fleet stack move shop h1", 1), /shop_db cannot move[:;] .*labels.db/);
+      assert.match(
+        await typed("fleet stack move shop h1", 1),
+        /shop_db cannot move[:;] .*labels.db/,
+      );
       await typed("fleet node update --label-add app=yes h1");
       await typed("fleet stack move shop h1", 1);
       assert.deepEqual(await shop.hosts(), ["h2", "h3"]);

@@ -65,8 +65,7 @@ const UNCHANGED_UP = [
   "/fleet/stacks/work",
   "/containers/json",
   "/fleet/stacks/work/deploy",
-  "/services",
-  "/fleet/domains",
+  "/fleet/stacks/work/entrances",
   "/fleet/readiness",
 ];
 
@@ -76,16 +75,11 @@ Deno.test("an unchanged up takes its result from the manager's answer", async ()
   assert.deepEqual((await requestsOf(cluster, "up -d")).sort(), UNCHANGED_UP.toSorted());
 });
 
-Deno.test("an unchanged up reads only the tasks of services with an address", async () => {
+Deno.test("the addresses of an app cost up no further request", async () => {
   await using cluster = composeCluster();
   const web = "ports: ['8080:80']";
   await deployed(cluster, web);
-  const requests = await requestsOf(cluster, "up -d", web);
-  // One of the six is `/info`, which only this cluster needs to name its node.
-  assert.equal(requests.length, UNCHANGED_UP.length + 6, requests.join());
-  const { query } = cluster.agent.requests.findLast(({ path }) => path === "/tasks")!;
-  const service = { [cluster.service("work_web")!.ID]: true };
-  assert.deepEqual(JSON.parse(query["filters"]!), { service });
+  assert.deepEqual(await requestsOf(cluster, "up -d", web), UNCHANGED_UP);
 });
 
 Deno.test("an unchanged up does not store the version again", async () => {
