@@ -347,3 +347,23 @@ Deno.test("an image that was pushed under the same name is closed for its whole 
   assert.equal(await world.ended(), "updated");
   assert(world.state()!.Last!.ClosedMs! >= 15_000, said(world));
 });
+
+Deno.test("the trial of a large app asks each container less often", async () => {
+  const checksOfApp = async (workers: number) => {
+    const file = JSON.parse(shopFile());
+    for (let i = 0; i < workers; i++) file.services[`worker${i}`] = { image: "db:1" };
+    using world = await withShop(JSON.stringify(file));
+    const { portsOf } = world;
+    let checks = 0;
+    world.portsOf = (task: Task) => {
+      if (task.ServiceAnnotations?.Name === "shop_app") checks++;
+      return portsOf(task);
+    };
+    await update(world, 2);
+    assert.equal(await world.ended(), "updated");
+    return checks;
+  };
+  const small = await checksOfApp(0);
+  const large = await checksOfApp(38);
+  assert.ok(large <= small / 2, `${large} checks, and ${small} in a small app`);
+});

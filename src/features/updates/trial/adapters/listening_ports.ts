@@ -93,6 +93,8 @@ async function processesOf(id: string): Promise<string[]> {
 /** The ports of these processes in the network of process `networkPid`, such as `80/tcp`. */
 export async function portsOf(networkPid: number, pids: readonly string[]): Promise<string[]> {
   const openFiles = await openFilesOf(pids);
+  // The kernel takes several milliseconds to list a TCP table, even an empty one.
+  if (!openFiles.values().some((file) => file.startsWith("socket:"))) return [];
   const ports = new Set<string>();
   for (const { table, protocol, serverState } of SOCKET_TABLES) {
     const sockets = parseSockets(await textOf(`/proc/${networkPid}/net/${table}`));

@@ -17,7 +17,7 @@ import {
 } from "@/src/features/stacks/verdict/outages.model.ts";
 import { type Finding, findingText } from "@/src/features/stacks/records/model/finding.ts";
 import { mayOpenEarly } from "../../job/core/early_opening.ts";
-import { shortLog } from "../../job/core/records.ts";
+import { servicesOf, shortLog } from "../../job/core/records.ts";
 import { servingTask } from "../probes.core.ts";
 import type { Failure } from "../../job/model/update.ts";
 import { UPDATE_CALLS } from "../../job/model/update_calls.ts";
@@ -25,7 +25,10 @@ import { containerOf } from "./probe_containers.ts";
 import { report, type Run } from "../../job/update_run.leader.ts";
 import { type Observation, observeServices } from "./observe_services.ts";
 
-const POLL_MS = 500;
+const MIN_POLL_MS = 500;
+/** The check of one container takes its node up to 15 ms, so a large app is polled less often. */
+const POLL_MS_PER_SERVICE = 50;
+const MAX_POLL_MS = 2_500;
 /** A new version must be observed to run for this long. Time without a leader does not count. */
 const TRIAL_MS = 15_000;
 
@@ -78,7 +81,7 @@ export async function verdict(run: Run): Promise<Verdict> {
   const latestMs = deadlineMs + MAX_OUTAGE_MS;
   let trial: Trial = { passesAtMs: clock.monotonic() + TRIAL_MS };
 
-  for (;; await sleep(clock, POLL_MS, signal)) {
+  for (;; await sleep(clock, pollMs(run), signal)) {
     await maybeOpen(run);
     const deployment = currentDeployment(store, stack);
     if (deployment && awaitsLostNode(store, deployment)) {
@@ -103,6 +106,11 @@ export async function verdict(run: Run): Promise<Verdict> {
       return { findings, failure: { Reason: findingText(cause.finding), Log } };
     }
   }
+}
+
+function pollMs({ store, stack }: Run): number {
+  const wantedMs = servicesOf(store, stack).length * POLL_MS_PER_SERVICE;
+  return Math.min(Math.max(wantedMs, MIN_POLL_MS), MAX_POLL_MS);
 }
 
 /** Opens an app with only new settings once its health checks pass. The trial goes on. */
