@@ -1,7 +1,7 @@
 /** Decides which chunks share a pack. A command pays for each file, and for each byte in it. */
 import type { Chunk } from "./chunks.ts";
 
-/** Source files that commands load, each with all that it imports. */
+/** The source files that commands load. A file stands for itself and its imports. */
 export interface Usage {
   readonly always: readonly string[];
   /** The further files of each frequent command. */

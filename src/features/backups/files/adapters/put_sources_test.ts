@@ -336,7 +336,7 @@ test("a restored path leaves another app's folder in it as it is", async () => {
 });
 
 needing("mount rights", "restic", "mkfs.ext4").test(
-  "a file stays if the disk loses its saved version, whoever hears of that first",
+  "a lost write keeps the old file, even if another program gets the error first",
   async () => {
     await using disks = await replacingNode("");
     await using thin = await addThinDisk(`${disks.disk}/thin`);
