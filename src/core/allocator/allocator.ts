@@ -72,6 +72,14 @@ export class Allocator {
     return matters;
   }
 
+  /**
+   * Whether {@link apply} of the opposite change restores the allocator's memory. A removed
+   * network's pool is gone.
+   */
+  static canTakeBack({ op, table }: Applied): boolean {
+    return !(table === "network" && op === "remove");
+  }
+
   #record(change: Applied): boolean {
     switch (change.table) {
       case "network":

@@ -65,6 +65,15 @@ export class Scheduler {
     return look;
   }
 
+  /**
+   * Whether {@link apply} of the opposite change restores the scheduler's memory. A failure stays
+   * counted, and a removed node's load is gone.
+   */
+  static canTakeBack({ op, table, object, previous }: Applied): boolean {
+    if (table === "node") return op !== "remove";
+    return table !== "task" || !(isNodeFailure(object) || (previous && isNodeFailure(previous)));
+  }
+
   #setNode(node: Node): void {
     const info = this.#changing(node.ID);
     if (info) info.node = node;

@@ -265,7 +265,7 @@ export class MemoryStore implements View {
  * Describes a change for listeners. This needs a cast, because the compiler cannot see that the
  * objects belong to the table.
  */
-function appliedChange(
+export function appliedChange(
   op: Applied["op"],
   table: TableName,
   object: Stored,

@@ -254,6 +254,11 @@ export class Transaction implements View {
     for (const { change } of nested.#slots) this.#record(change);
   }
 
+  /** Adds a change as it is. Another transaction has checked it. */
+  assume(change: Change): void {
+    this.#record(change);
+  }
+
   /** Records `change`, combined with an earlier change of the same object. */
   #record(change: Change): void {
     const id = idIn(change);

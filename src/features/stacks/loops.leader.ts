@@ -29,6 +29,7 @@ function reconcileWith(
 /** Follows the tasks of each open deployment, and decides whether it succeeds or fails. */
 const deploymentReconciler: Reconciler = {
   name: "deployments",
+  decidesEarly: true,
   tables: ["deployment", "service", "task", "node"],
   allKeys: openDeployments,
   keysOf: affectedDeployments,
@@ -79,6 +80,7 @@ export function stackReconcilers(): Reconciler[] {
  */
 export const operationReconciler = (random: Random): Reconciler => ({
   name: "operations",
+  decidesEarly: true,
   tables: ["job", "service", "task", "node"],
   allKeys: (view) => operationsOf(view).length > 0 ? ["all"] : [],
   keysOf: (_, view) => operationsOf(view).length > 0 ? ["all"] : [],

@@ -24,6 +24,13 @@ export interface Reconciler {
    * The keys that a change affects. Called once for every change of `tables`, in log order.
    */
   keysOf(change: Applied, view: View): Iterable<string>;
+  /** Whether the loop also decides on an entry before it is proposed, to share that entry. */
+  readonly decidesEarly?: boolean;
+  /**
+   * Required to decide early if `keysOf` remembers the changes: whether `keysOf` forgets this
+   * change again when it gets the opposite one.
+   */
+  canTakeBack?(change: Applied): boolean;
   /** Computes the changes for one key. Return `wakeAtMs` to be called again at that time. */
   reconcile(
     view: View,
@@ -44,9 +51,32 @@ export interface WatchedView extends View {
   ): () => void;
 }
 
+/** What a loop has decided about an entry before it is proposed. */
+export interface EarlyDecision {
+  /** The keys that the entry affects. */
+  readonly keys: ReadonlySet<string>;
+  /** The loop's changes that the entry has. */
+  readonly changes: readonly Change[];
+  /** What the reconciler has thrown. */
+  readonly failure?: { readonly error: unknown };
+}
+
+/** A control loop, as the writer sees it. */
+export interface EarlyLoop {
+  readonly reconciler: Reconciler;
+  /** Whether every decision of the loop is in the store. */
+  isIdle(): boolean;
+  /** Whether the last decision about this key took long. */
+  isSlow(key: string): boolean;
+  /** Makes the loop wait until `stored` settles, and then decide about these keys again. */
+  hold(decision: EarlyDecision, stored: Promise<unknown>): void;
+}
+
 export interface ControlLoopOptions extends MeasuredRuntime {
   readonly reconciler: Reconciler;
   readonly store: WatchedView;
+  /** Adds a loop to the early decisions of the writer behind `commit`, and returns its removal. */
+  readonly early?: { add(loop: EarlyLoop): () => void };
   /**
    * Commits the changes, all or none, and resolves once they are applied here. Rejects with
    * `out-of-sequence`, `not-found` or `conflict` when another writer was faster, and with
@@ -122,8 +152,13 @@ class ControlLoop {
   readonly #deadlines = new Map<string, number>();
   readonly #pace = new LoopPace();
   readonly #unsubscribe: () => void;
+  readonly #leaveEarly: (() => void) | undefined;
   readonly #onAbort = () => this.#idle.wake();
   readonly #idle = new Rest();
+  /** Pending while an entry with early decisions of this loop is on its way to the store. */
+  #held: Promise<void> | undefined;
+  #earlyFailure: EarlyDecision["failure"];
+  #isInPass = false;
   #passBeganMs = 0;
   #refusals = 0;
 
@@ -138,11 +173,19 @@ class ControlLoop {
       }
     }, tables);
     this.#mark(reconciler.allKeys(store));
+    const early = reconciler.decidesEarly ? options.early : undefined;
+    this.#leaveEarly = early?.add({
+      reconciler,
+      isIdle: () => !this.#isInPass && !this.#earlyFailure && !signal.aborted,
+      isSlow: (key) => this.#pace.tookLong(key),
+      hold: (decision, stored) => this.#hold(decision, stored),
+    });
     signal.addEventListener("abort", this.#onAbort, { once: true });
   }
 
   close(): void {
     this.#unsubscribe();
+    this.#leaveEarly?.();
     this.#signal.removeEventListener("abort", this.#onAbort);
   }
 
@@ -152,17 +195,37 @@ class ControlLoop {
       this.#signal.throwIfAborted();
       if (this.#dirty.size === 0) await this.#rest();
       else await this.#pause();
+      // The store lacks the early decisions, so a pass would make them a second time.
+      while (this.#held) await this.#held;
       this.#signal.throwIfAborted();
+      if (this.#earlyFailure) throw this.#earlyFailure.error;
       const keys = this.#takeKeys();
       const started = clock.monotonic();
       this.#passBeganMs = clock.now();
+      this.#isInPass = true;
       await this.#decide(keys);
+      this.#isInPass = false;
       const ended = clock.monotonic();
       this.#pace.passed(started, ended);
       const labels = { loop: reconciler.name };
       meter?.observe("control_loop_seconds", (ended - started) / 1000, labels);
       meter?.observe("control_loop_queue_depth", keys.length, labels);
     }
+  }
+
+  #hold({ keys, changes, failure }: EarlyDecision, stored: Promise<unknown>): void {
+    const { clock, reconciler, tracer } = this.#options;
+    const decided = { changes, beganMs: clock.now() };
+    const traced = tracer ? commitTraced(tracer, reconciler.name, decided, () => stored) : stored;
+    // The writers of the entry learn of its failure. The next pass finds the keys' deadlines.
+    const release = () => {
+      if (this.#held === held) this.#held = undefined;
+      this.#mark(keys);
+      if (failure) this.#idle.wake();
+    };
+    const held = traced.then(release, release);
+    this.#held = held;
+    this.#earlyFailure = failure;
   }
 
   #mark(keys: Iterable<string>): void {

@@ -64,10 +64,7 @@ export function startControlLoops(group: Group, options: ControlLoopsOptions): v
       for (const change of changes) tx.perform(change);
     }, signal);
   for (const reconciler of reconcilers) {
-    group.go(
-      reconciler.name,
-      (signal) =>
-        runControlLoop({ reconciler, store, commit, clock, logger, meter, tracer }, signal),
-    );
+    const loop = { reconciler, store, commit, early: writer.early, clock, logger, meter, tracer };
+    group.go(reconciler.name, (signal) => runControlLoop(loop, signal));
   }
 }

@@ -54,6 +54,11 @@ export class LoopPace {
     return this.#long.get(key)?.isSlow ? Math.max(0, this.#slowRestUntilMs - nowMs) : 0;
   }
 
+  /** Whether the last decision about `key` took long. */
+  tookLong(key: string): boolean {
+    return this.#long.has(key);
+  }
+
   decided(key: string, ms: number): void {
     this.#decidedMs += ms;
     if (ms <= SHORT_MS) return void this.#long.delete(key);

@@ -82,6 +82,7 @@ function* allServices(view: View): Iterable<string> {
 export function orchestratorReconciler(random: Random): Reconciler {
   return {
     name: "orchestrator",
+    decidesEarly: true,
     tables: [...SERVICE_TABLES, "network"],
     allKeys: allServices,
     *keysOf(change, view) {
@@ -171,6 +172,8 @@ export function schedulerReconciler(): Reconciler {
   const scheduler = new Scheduler();
   return {
     name: "scheduler",
+    decidesEarly: true,
+    canTakeBack: Scheduler.canTakeBack,
     tables: ["node", "task", "service", "volume", "cluster", "stack"],
     allKeys: (view) => {
       scheduler.resync(view);
@@ -201,6 +204,8 @@ export function allocatorReconciler(logger: Logger): Reconciler {
   let begun = false;
   return {
     name: "allocator",
+    decidesEarly: true,
+    canTakeBack: Allocator.canTakeBack,
     tables: ["network", "service", "task", "node"],
     allKeys: (view) => {
       const wrong = begun ? allocator.audit(view) : [];

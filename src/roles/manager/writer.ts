@@ -6,6 +6,7 @@ import { encodeChanges } from "../../core/store/codec.ts";
 import type { MemoryStore } from "../../core/store/memory_store.ts";
 import { Transaction } from "../../core/store/transaction.ts";
 import type { Change } from "../../model/view.ts";
+import { EarlyDecisions } from "./early_decisions.ts";
 
 /**
  * Replicates `data` as one log entry. Resolves with the entry's index once the entry is committed
@@ -57,6 +58,8 @@ interface Waiting {
  * version number, so a reader could not tell the two states of the object apart.
  */
 export class Writer {
+  /** The control loops that add their decisions to the entries. */
+  readonly early: EarlyDecisions;
   readonly #store: MemoryStore;
   readonly #proposer: Proposer;
   readonly #clock: Clock;
@@ -81,6 +84,7 @@ export class Writer {
       defer?: (fn: () => void) => void;
     },
   ) {
+    this.early = new EarlyDecisions(options.store);
     this.#store = options.store;
     this.#proposer = options.proposer;
     this.#clock = options.clock;
@@ -180,15 +184,21 @@ export class Writer {
     this.#alone = Math.max(0, this.#alone - 1);
     try {
       const changes = batch.changes();
-      const entry = changes.length > 0 ? this.#encode(changes, done) : undefined;
-      if (entry === "too large together") return;
-      const tracer = this.#tracer;
-      if (entry && tracer) await this.#proposeTraced(tracer, entry, done);
-      else if (entry) await this.#proposer.propose(entry);
+      const bytes = changes.length > 0 ? this.#encode(changes, done) : undefined;
+      if (bytes === "too large together") return;
+      const propose = (entry: Uint8Array) => this.#propose(entry, done);
+      // While writers wait, the loops' decisions share the next entry with them anyway.
+      if (bytes && this.#waiting.length > 0) await propose(bytes);
+      else if (bytes) await this.early.propose({ changes, bytes }, batch.nowMs, propose);
       for (const { waiting, value } of done) waiting.resolve(value);
     } catch (error) {
       for (const { waiting } of done) waiting.reject(error);
     }
+  }
+
+  #propose(entry: Uint8Array, done: readonly { readonly waiting: Waiting }[]): Promise<unknown> {
+    const tracer = this.#tracer;
+    return tracer ? this.#proposeTraced(tracer, entry, done) : this.#proposer.propose(entry);
   }
 
   async #proposeTraced(
