@@ -15,10 +15,10 @@ interface Work {
  * only for work that a change needs, and say why in its commit.
  */
 const LIMITS: Readonly<Record<string, Work>> = {
-  "compose ps": { files: 9, kib: 1_000, requests: 5 },
+  "compose ps": { files: 9, kib: 1_000, requests: 1 },
   "compose logs": { files: 8, kib: 1_000, requests: 3 },
-  "compose up -d": { files: 12, kib: 1_550, requests: 7 },
-  "compose restart web": { files: 12, kib: 1_400, requests: 6 },
+  "compose up -d": { files: 12, kib: 1_550, requests: 2 },
+  "compose restart web": { files: 12, kib: 1_400, requests: 5 },
   "node ls": { files: 10, kib: 1_150, requests: 3 },
 };
 /** The launcher checks each file of the bundle at each start. */

@@ -18,7 +18,7 @@ export const verb = defineVerb({
     const detachKeys = given.detachKeys ??
       textOf(await readDockerConfig(context.env), "detachKeys");
     const project = await openProject(context, [key], { namesOnly: true });
-    const [{ id }] = await runningOf(context.client, project, key, { index });
+    const [{ id }] = runningOf(project, key, { index });
     const flags = [
       ...detachKeys === undefined ? [] : [`--detach-keys=${detachKeys}`],
       ...noStdin ? ["--no-stdin"] : [],

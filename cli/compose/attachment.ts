@@ -2,6 +2,7 @@
 import type { StackFile } from "@/src/core/stack/stack_file.ts";
 import { EXIT } from "../exit_codes.ts";
 import type { VerbContext } from "../verb.ts";
+import { tasksOf } from "./containers.ts";
 import { endsOf, type Exit, exitLine, Exits } from "./exits.ts";
 import { HookLines } from "./hook_lines.ts";
 import { stopServices } from "./lifecycle.ts";
@@ -156,7 +157,8 @@ export class Attachment {
       // A container that has not started can still have the exit code of an earlier run.
       const before = cause ? (await look(context, watched, true)).containers : [];
       stopped.push(...exits.take(before));
-      await stopServices(context, { ...named, services }, timeout)
+      const tasks = await tasksOf(context.client, services);
+      await stopServices(context, { ...named, services, tasks }, timeout)
         .finally(() => look(context, watched).then(sayHooks, () => {}));
       if (cause) stopped.push(...endsOf(before, (await look(context, watched)).containers));
     }

@@ -18,7 +18,7 @@ export const verb = defineVerb({
   async run(context, [key = "", image], { index, author, change = [], message, pause }) {
     const { client } = context;
     const project = await openProject(context, [key]);
-    const { id, name, task } = await existingOf(client, project, key, index);
+    const { id, name, task } = existingOf(project, key, index);
     if (task?.NodeID && task.NodeID !== await ownNodeId(client)) {
       const node = (await fetchNames(client)).node(task.NodeID);
       throw new FleetError(

@@ -53,14 +53,8 @@ export async function tasksOf(
   });
 }
 
-export const listContainers = async (
-  client: ApiClient,
-  project: Pick<Project, "name" | "services">,
-): Promise<Container[]> => containersOf(project, await tasksOf(client, project.services));
-
 export function containersOf(
-  { name: project, services }: Pick<Project, "name" | "services">,
-  tasks: readonly ApiTask[],
+  { name: project, services, tasks }: Pick<Project, "name" | "services" | "tasks">,
 ): Container[] {
   return services.flatMap(({ key, service }): Container[] => {
     const own = isOneOff(service.Spec)
@@ -138,16 +132,15 @@ export const isRunning = ({ state }: Container): boolean => state === "running";
  * The running containers of a project's only chosen service, or the one with `index`.
  * @throws FleetError not-found if there is none
  */
-export async function runningOf(
-  client: ApiClient,
+export function runningOf(
   project: Project,
   key: string,
   { index, fits = isRunning }: {
     readonly index?: number | undefined;
     readonly fits?: (container: Container) => boolean;
   },
-): Promise<[Container, ...Container[]]> {
-  const [first, ...rest] = (await listContainers(client, project))
+): [Container, ...Container[]] {
+  const [first, ...rest] = containersOf(project)
     .filter((one) => fits(one) && (!index || one.index === index));
   if (first) return [first, ...rest];
   throw new FleetError(
@@ -159,13 +152,8 @@ export async function runningOf(
 }
 
 /** Like {@link runningOf}, for one container that may have ended. */
-export const existingOf = async (
-  client: ApiClient,
-  project: Project,
-  key: string,
-  index: number | undefined,
-): Promise<Container> =>
-  (await runningOf(client, project, key, { index, fits: ({ id }) => id !== "" }))[0];
+export const existingOf = (project: Project, key: string, index: number | undefined): Container =>
+  runningOf(project, key, { index, fits: ({ id }) => id !== "" })[0];
 
 /** The containers of `run` for the services `keys`, or for all. */
 export const oneOffsOf = ({ name, oneOffs }: Project, keys: readonly string[]): ProjectService[] =>

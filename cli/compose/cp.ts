@@ -3,7 +3,7 @@ import { dockerAccess } from "@/src/features/stacks/build/client/choose_builder.
 import { isStopped } from "@/src/model/services/stopped.ts";
 import { EXIT } from "../exit_codes.ts";
 import { defineVerb } from "../verb.ts";
-import { addIndexFlag, listContainers, oneOffsOf, runningOf } from "./containers.ts";
+import { addIndexFlag, containersOf, oneOffsOf, runningOf } from "./containers.ts";
 import { openProject } from "./project.ts";
 
 /** `web:/etc/hosts` is in a service. `./a:b` and `/a:b` are on this machine. */
@@ -35,7 +35,7 @@ export const verb = defineVerb({
     const opened = await openProject(context, [key], { namesOnly: true });
     const oneOffs = hasOneOffs && !index ? oneOffsOf(opened, [key]) : [];
     const project = { ...opened, services: [...opened.services, ...oneOffs] };
-    const containers = await listContainers(context.client, project);
+    const containers = containersOf(project);
     if (
       containers.length > 0 && containers.every(({ id, service }) => !id && isStopped(service.Spec))
     ) {
@@ -45,7 +45,7 @@ export const verb = defineVerb({
         `${key} is stopped and has no container: use "fleet compose start ${key}", or reach its named volumes and folders with "fleet compose run --no-deps --entrypoint tar ${key} ${tar}"`,
       );
     }
-    const all = await runningOf(context.client, project, key, {
+    const all = runningOf(project, key, {
       index,
       fits: ({ id }) => id !== "",
     });

@@ -27,7 +27,7 @@ export const verb = defineVerb({
     if (command.some((word) => /\breload\b/.test(word))) await warnOfCopies(context, project);
     // A container of `run` has no number, and comes after the replicas.
     const services = [...project.services, ...flags.index ? [] : oneOffsOf(project, [key])];
-    const [{ id, name }] = await runningOf(client, { ...project, services }, key, flags);
+    const [{ id, name }] = runningOf({ ...project, services }, key, flags);
     const variables = flags.env?.flatMap((entry) => {
       const value = entry.includes("=") ? undefined : project.lookup(entry);
       return value === undefined ? entry : `${entry}=${value}`;

@@ -10,7 +10,7 @@ export const verb = defineVerb({
       .value("-o, --output <file>", "Write to this file (default standard output)")
       .examples("fleet compose export -o web.tar web"),
   async run(context, [key = ""], { index, output }) {
-    const { id } = await existingOf(context.client, await openProject(context, [key]), key, index);
+    const { id } = existingOf(await openProject(context, [key]), key, index);
     const flags = output === undefined ? [] : [`--output=${output}`];
     return await runDocker(context, ["export", ...flags, "--", id]) && EXIT.failed;
   },

@@ -4,7 +4,7 @@ import { printJson } from "../json_flag.ts";
 import { ago, bytesText, shortId } from "../render/text.ts";
 import { choice } from "../spec/values.ts";
 import { defineVerb } from "../verb.ts";
-import { type Container, forContainers, listContainers, writtenImage } from "./containers.ts";
+import { type Container, containersOf, forContainers, writtenImage } from "./containers.ts";
 import { openProject } from "./project.ts";
 import { show } from "../show.ts";
 import { digestIn, withoutDigest } from "@/src/model/images/image_digest.ts";
@@ -41,7 +41,7 @@ export const verb = defineVerb({
   async run(context, keys, { format, quiet }) {
     const { client, env, print } = context;
     const project = await openProject(context, keys);
-    const rows = await describeImages(client, await listContainers(client, project));
+    const rows = await describeImages(client, containersOf(project));
     const hex = (id: string) => id.replace(/^sha256:/, "");
     if (quiet) return new Set(rows.flatMap(({ ID }) => hex(ID) || [])).forEach((id) => print(id));
     if (format === "json") return printJson(context, rows);

@@ -1,5 +1,5 @@
 import { defineVerb } from "../verb.ts";
-import { forContainers, isRunning, listContainers, signalContainer } from "./containers.ts";
+import { containersOf, forContainers, isRunning, signalContainer } from "./containers.ts";
 import { stopServices } from "./lifecycle.ts";
 import { openProject } from "./project.ts";
 import { warnOfCopies } from "./reload.ts";
@@ -17,7 +17,7 @@ export const verb = defineVerb({
     // A node would start a killed container again.
     if (/^((SIG)?KILL|9)$/i.test(signal)) return await stopServices(context, project, "kill");
     if (/^((SIG)?HUP|1)$/i.test(signal)) await warnOfCopies(context, project);
-    const running = (await listContainers(context.client, project)).filter(isRunning);
+    const running = containersOf(project).filter(isRunning);
     await forContainers(running, async ({ id, name }) => {
       await signalContainer(context, id, signal);
       context.warn(`Sent ${signal} to ${name}`);

@@ -5,13 +5,13 @@ import type { FleetCommand } from "../fleet_command.ts";
 import type { ProjectFlags } from "../project/project_flags.ts";
 import { parseUint } from "../spec/values.ts";
 import type { VerbContext } from "../verb.ts";
-import { type Container, graceMs, hasEnded, listContainers } from "./containers.ts";
+import { type Container, containersOf, graceMs, hasEnded } from "./containers.ts";
 import type { Project } from "./project.ts";
 import { untilServed } from "../project/addresses.ts";
 import { editedFiles, operate } from "../jobs/operate.ts";
 import type { OperationRequest, Target } from "@/src/features/stacks/operations/operation.model.ts";
 
-type Chosen = Pick<Project, "name" | "services">;
+type Chosen = Pick<Project, "name" | "services" | "tasks">;
 
 export const addTimeoutFlag = <F>(command: FleetCommand<F>) =>
   command.value(
@@ -55,7 +55,7 @@ export async function stopServices(
   project: Chosen,
   seconds?: number | "kill",
 ): Promise<void> {
-  const containers = await listContainers(context.client, project);
+  const containers = containersOf(project);
   const done = (one: Target): void =>
     saying(context, containers, one.MayRunOn ? "Stopping" : "Stopped")(one);
   const Services = project.services.map(({ service: { ID } }) => ({ ID }));
@@ -74,7 +74,7 @@ export async function startServices(
   source?: ProjectFlags,
   goal: Pick<Target, "Goal" | "TimeoutSeconds"> = { Goal: "started" },
 ): Promise<void> {
-  const containers = await listContainers(context.client, project);
+  const containers = containersOf(project);
   const resting = project.services.filter((one) =>
     isStopped(one.service.Spec) || hasEnded(one, containers)
   )

@@ -36,7 +36,7 @@ export const verb = defineVerb({
     byStack.delete("");
     const own = [...byStack].map(([Name, members]) => {
       const project = { name: Name, services: members.map((service) => ({ key: "", service })) };
-      const states = containersOf(project, tasks).map(({ state }) => state)
+      const states = containersOf({ ...project, tasks }).map(({ state }) => state)
         .filter((state) => all || state === "running" || state === "restarting");
       const Status = [...Map.groupBy(states.sort(), String)]
         .map(([state, { length }]) => `${state}(${length})`).join(", ");

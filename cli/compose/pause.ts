@@ -1,6 +1,6 @@
 import { segment } from "@/src/client/query.ts";
 import { defineVerb } from "../verb.ts";
-import { forContainers, isRunning, listContainers } from "./containers.ts";
+import { containersOf, forContainers, isRunning } from "./containers.ts";
 import { openProject } from "./project.ts";
 
 export const verb = defineVerb({
@@ -9,7 +9,7 @@ export const verb = defineVerb({
   async run(context, keys) {
     const { client, warn } = context;
     const project = await openProject(context, keys, { stops: true });
-    const running = (await listContainers(client, project)).filter(isRunning);
+    const running = containersOf(project).filter(isRunning);
     await forContainers(running, async ({ id, name }) => {
       await client.post(`/containers/${segment(id)}/pause`);
       warn(`${name} paused`);

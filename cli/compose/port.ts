@@ -15,7 +15,7 @@ export const verb = defineVerb({
   async run(context, [key = "", text = ""], { protocol = "tcp", index }) {
     const port = parseUint(text);
     const project = await openProject(context, [key], { namesOnly: true });
-    const [container] = await runningOf(context.client, project, key, { index });
+    const [container] = runningOf(project, key, { index });
     const all = publishersOf(container);
     const found = all.find((one) => one.TargetPort === port && one.Protocol === protocol);
     if (found) return context.print(publicAddress(found, found.PublishedPort));

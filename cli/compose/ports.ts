@@ -26,10 +26,10 @@ export function publishersOf({ service, task, state }: Container): Publisher[] {
 
 /** The ports of `expose` and of the image, such as `80/tcp`, unless they are published. */
 export const exposedOnly = (
-  exposed: Readonly<Record<string, unknown>>,
+  exposed: readonly string[],
   published: readonly Publisher[],
 ): Publisher[] =>
-  Object.keys(exposed).map((text) => {
+  exposed.map((text) => {
     const [port, Protocol = "tcp"] = text.split("/");
     return { URL: "", TargetPort: Number(port), PublishedPort: 0, Protocol };
   }).filter(({ TargetPort, Protocol }) =>

@@ -1,7 +1,7 @@
 /** Finds the project that a verb of `fleet compose` is about, and its services in the cluster. */
 import { FleetError } from "@/src/base/errors.ts";
-import type { ApiService } from "@/src/client/api_types.ts";
-import { filtersText } from "@/src/client/query.ts";
+import type { ApiService, ApiTask } from "@/src/client/api_types.ts";
+import { segment } from "@/src/client/query.ts";
 import type { Lookup } from "@/src/core/stack/variables/interpolate.ts";
 import { checkStackName } from "@/src/core/stack/naming.ts";
 import type { StackFile } from "@/src/core/stack/stack_file.ts";
@@ -10,7 +10,11 @@ import type { Provide, Provider } from "@/src/features/stacks/read/client/provid
 import { NoProjectError } from "@/src/features/stacks/read/client/find_compose.ts";
 import type { ReadStack } from "@/src/features/stacks/read/client/read_compose.ts";
 import { readNames } from "@/src/features/stacks/read/client/read_names.ts";
-import { stackFilter } from "@/src/features/stacks/records/stack_filter.client.ts";
+import type {
+  DeployTarget,
+  EngineFacts,
+  ProjectState,
+} from "@/src/features/stacks/overview/project_state.model.ts";
 import { unknownService } from "@/src/features/stacks/request/unknown_service.model.ts";
 import { stackService } from "@/src/model/stacks/compose_labels.ts";
 import { isOneOff } from "@/src/model/services/one_off.ts";
@@ -46,7 +50,17 @@ export interface Project {
   readonly deployed: readonly ProjectService[];
   /** The containers of `run`, with keys such as `web-run-1a2b3c`. They are in no other list. */
   readonly oneOffs: readonly ProjectService[];
+  /** The tasks of all these services when the project was found, without their variables. */
+  readonly tasks: readonly ApiTask[];
+  readonly nodeName: (id: string) => string;
+  /** With `inspect`: what the engines say about the running containers, by their ids. */
+  readonly engines: ReadonlyMap<string, EngineFacts>;
+  /** Only with `target`. */
+  readonly target: DeployTarget | undefined;
 }
+
+/** What the manager adds to its answer on request. */
+type Extras = Readonly<Partial<Record<"inspect" | "target", boolean>>>;
 
 /** The flags before the verb. */
 export const projectFlags = ({ groupFlags = {} }: VerbContext): GroupFlags => groupFlags;
@@ -131,7 +145,7 @@ function checkKeys(keys: readonly string[], known: readonly string[]): void {
 export async function findProject(
   context: VerbContext,
   keys: readonly string[],
-  { namesOnly = false } = {},
+  { namesOnly = false, ...extras }: Extras & { readonly namesOnly?: boolean } = {},
 ): Promise<Project> {
   const { projectName, file: names } = projectFlags(context);
   const variable = (name: string) => context.env.variable(name);
@@ -150,7 +164,7 @@ export async function findProject(
       return withoutFiles(name);
     })
     : withoutFiles(projectName);
-  return await projectInCluster(context, keys, inFiles);
+  return await projectInCluster(context, keys, inFiles, extras);
 }
 
 /** What the files say about a project. */
@@ -165,9 +179,13 @@ export async function projectInCluster(
   context: VerbContext,
   keys: readonly string[],
   { name, file, lookup, active, inactive, providers }: ProjectInFiles,
+  extras: Extras = {},
 ): Promise<Project> {
   checkStackName(name);
-  const query = { filters: filtersText([], stackFilter(name)) };
+  const path = `/fleet/stacks/${segment(name)}/state`;
+  const state = await context.client.get<ProjectState<ApiService, ApiTask>>(path, {
+    query: extras,
+  });
   const written = [...active ?? [], ...inactive];
   const withKeys = (services: readonly ApiService[]): ProjectService[] =>
     services.map((service) => {
@@ -175,7 +193,7 @@ export async function projectInCluster(
       const key = [...written, ...keys].find((key) => stackService(name, key) === Name);
       return { key: key ?? Name.replace(`${name}_`, ""), service };
     }).sort((a, b) => naturalCompare(a.key, b.key));
-  const all = withKeys(await context.client.get<ApiService[]>("/services", { query }));
+  const all = withKeys(state.Services);
   const deployed = all.filter(({ service }) => !isOneOff(service.Spec));
   const known = [...new Set([...active ?? [], ...deployed.map(({ key }) => key)])];
   if (known.length > 0) checkKeys(keys, known);
@@ -189,6 +207,10 @@ export async function projectInCluster(
     services: all.filter(isWanted),
     choose: (services) => withKeys(services).filter(isWanted),
     orphans: deployed.filter(({ key }) => active && !written.includes(key)),
+    tasks: state.Tasks,
+    nodeName: (id) => state.NodeNames[id] ?? id,
+    engines: new Map(Object.entries(state.Engines ?? {})),
+    target: state.Target,
   };
 }
 
@@ -197,14 +219,15 @@ export async function projectInCluster(
  * reach: a script may copy a database's files after `stop`.
  * @param givesBack whether the verb undoes an unfinished takeover, which is then no obstacle
  * @param stops whether the verb stops the project, so that the other nodes count too
+ * @param inspect whether the verb needs the project's `engines`
  * @throws FleetError conflict if Docker Compose runs the project on the connected node
  */
 export async function openProject(
   context: VerbContext,
   keys: readonly string[],
-  { givesBack = false, stops = false, namesOnly = false } = {},
+  { givesBack = false, stops = false, namesOnly = false, inspect = false } = {},
 ): Promise<Project> {
-  const project = await findProject(context, keys, { namesOnly });
+  const project = await findProject(context, keys, { namesOnly, inspect });
   const { name, deployed } = project;
   const old = deployed.length > 0 ? [] : await oldContainers(context.client, name);
   if (old.length === 0) {

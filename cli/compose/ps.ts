@@ -11,10 +11,9 @@ import {
 import { type ListShape, renderList } from "../render/list.ts";
 import { ago, ellipsis, labelsText, shortId } from "../render/text.ts";
 import { choice } from "../spec/values.ts";
-import { fetchNodeNames } from "../tasks.ts";
 import { defineVerb } from "../verb.ts";
-import { type Container, listContainers, oneOffsOf, writtenImage } from "./containers.ts";
-import { type Inspected, inspectRunning } from "./inspected.ts";
+import { type Container, containersOf, isRunning, oneOffsOf, writtenImage } from "./containers.ts";
+import type { EngineFacts } from "@/src/features/stacks/overview/project_state.model.ts";
 import { exposedOnly, portsText, publishersOf } from "./ports.ts";
 import { openProject } from "./project.ts";
 import { show } from "../show.ts";
@@ -57,31 +56,31 @@ export const verb = defineVerb({
       .list("--status <word>", "Show containers in this state only", parseState)
       .examples("fleet compose ps", "fleet compose ps --all --format json db"),
   async run(context, keys, flags) {
-    const { client, env, print } = context;
-    const project = await openProject(context, keys, { namesOnly: true });
+    const { env, print } = context;
+    const project = await openProject(context, keys, { namesOnly: true, inspect: true });
     const chosen = keys.length > 0 || flags.orphans === false ? project.services : project.deployed;
     const services = [...chosen, ...flags.all ? oneOffsOf(project, keys) : []];
     const asked: string[] = [...flags.status ?? [], ...flags.filter ?? []];
     const states = asked.length > 0 || flags.all ? asked : ["running", "restarting", "paused"];
-    const printsWords = flags.quiet || flags.services;
-    const [listed, nodeName] = await Promise.all([
-      listContainers(client, { ...project, services }),
-      printsWords ? undefined : fetchNodeNames(client),
-    ]);
-    const inspected = await inspectRunning(client, listed);
-    const containers = listed
+    const { engines, nodeName } = project;
+    const containers = containersOf({ ...project, services })
       .map((one) => ({
         ...one,
-        shown: inspected.get(one.id)?.State?.Paused ? "paused" : one.state,
+        shown: isRunning(one) && engines.get(one.id)?.IsPaused ? "paused" : one.state,
         key: originalOf(one.service.Spec.Labels)?.slice(project.name.length + 1) ?? one.key,
       }))
       .filter(({ shown }) => states.length === 0 || states.includes(shown));
-    if (!nodeName) {
+    if (flags.quiet || flags.services) {
       const words = containers.map(({ id, key }) => flags.quiet ? id : key).filter(Boolean);
       return new Set(words).forEach((word) => print(word));
     }
     const rows = containers.map((one) => ({
-      ...rowOf(one, inspected.get(one.id), env.now(), flags.noTrunc === true),
+      ...rowOf(
+        one,
+        isRunning(one) ? engines.get(one.id) : undefined,
+        env.now(),
+        flags.noTrunc === true,
+      ),
       ...{ State: one.shown, Project: project.name, Node: nodeName(one.task?.NodeID ?? "") },
     }));
     const format = flags.format ?? textOf(await readDockerConfig(env), "psFormat") ?? "";
@@ -91,21 +90,19 @@ export const verb = defineVerb({
 
 function rowOf(
   container: Container,
-  engine: Inspected | undefined,
+  engine: EngineFacts | undefined,
   nowMs: number,
   isWhole: boolean,
 ) {
   const { key, name, id, state, exitCode, task, service } = container;
   const { Command = [], Args = [], Labels, Mounts = [] } =
     (task?.Spec ?? service.Spec.TaskTemplate)?.ContainerSpec ?? {};
-  const command = (engine?.Path ? [engine.Path, ...engine.Args ?? []] : [...Command, ...Args]).join(
-    " ",
-  );
+  const command = (engine?.Command.length ? engine.Command : [...Command, ...Args]).join(" ");
   const created = task?.CreatedAt ?? service.CreatedAt;
   const published = publishersOf(container);
-  const Publishers = [...exposedOnly(engine?.Config?.ExposedPorts ?? {}, published), ...published];
-  const isPaused = engine?.State?.Paused === true;
-  const Health = isPaused ? "" : engine?.State?.Health?.Status ?? healthOf(container);
+  const Publishers = [...exposedOnly(engine?.ExposedPorts ?? [], published), ...published];
+  const isPaused = engine?.IsPaused === true;
+  const Health = isPaused ? "" : engine?.Health ?? healthOf(container);
   type Shown = { readonly Network?: { readonly Spec?: { Name?: string; Ingress?: boolean } } };
   const networks = (task?.NetworksAttachments as readonly Shown[] | undefined ?? [])
     .flatMap(({ Network }) => Network?.Spec?.Ingress ? [] : Network?.Spec?.Name ?? []);

@@ -2,7 +2,7 @@ import { withDependents } from "../everyday/dependents.ts";
 import { defineVerb } from "../verb.ts";
 import { addTimeoutFlag, asCompose, saying } from "./lifecycle.ts";
 import { openProject, projectFlags } from "./project.ts";
-import { listContainers } from "./containers.ts";
+import { containersOf } from "./containers.ts";
 import { editedFiles, operate } from "../jobs/operate.ts";
 import { isJobMode, modeOf } from "@/src/model/services/service.ts";
 import { isStopped } from "@/src/model/services/stopped.ts";
@@ -24,7 +24,7 @@ export const verb = defineVerb({
     const deployed = project.deployed.map(({ service }) => service);
     const chosen = withDependents(named, noDeps ? [] : deployed);
     const filesOf = await editedFiles(context, chosen, projectFlags(context));
-    const containers = await listContainers(context.client, {
+    const containers = containersOf({
       ...project,
       services: project.deployed,
     });

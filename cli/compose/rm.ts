@@ -2,7 +2,7 @@ import { isStopped } from "@/src/model/services/stopped.ts";
 import { confirm } from "../confirm.ts";
 import { removeServices } from "../project/remove_services.ts";
 import { defineVerb } from "../verb.ts";
-import { hasEnded, listContainers } from "./containers.ts";
+import { containersOf, hasEnded } from "./containers.ts";
 import { openProject } from "./project.ts";
 
 export const verb = defineVerb({
@@ -18,7 +18,7 @@ export const verb = defineVerb({
       .examples("fleet compose rm -f", "fleet compose rm -sf web"),
   async run(context, keys, { force, stop }) {
     const project = await openProject(context, keys);
-    const containers = await listContainers(context.client, project);
+    const containers = containersOf(project);
     const Services = project.services
       .filter((one) => stop || isStopped(one.service.Spec) || hasEnded(one, containers))
       .map(({ key }) => key);

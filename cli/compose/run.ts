@@ -24,7 +24,7 @@ import {
   textOf,
 } from "@/src/features/stacks/docker_config/docker_config.client.ts";
 import { thisMachine } from "../stack/machine.ts";
-import { managersStack } from "../stack/stack_details.ts";
+import { deployTarget } from "../stack/stack_details.ts";
 import { defineVerb, type VerbContext } from "../verb.ts";
 import { warningOnce } from "../warning_once.ts";
 import {
@@ -206,8 +206,8 @@ async function create(
   flags: Flags,
 ): Promise<{ ID: string; Name: string; hereId: string | undefined } | number> {
   const { name: stack } = input.desired;
-  const details = await managersStack(context.client, stack);
-  if ((await findTakeover(context, input.desired, details))?.containers.length) {
+  const target = await deployTarget(context.client, stack);
+  if ((await findTakeover(context, input.desired, target))?.containers.length) {
     throw new FleetError(
       "conflict",
       `Docker Compose still has the containers of ${stack}: take the project over with "fleet up", or use "docker compose run"`,
@@ -225,11 +225,11 @@ async function create(
   const Built = await buildImages(context, stack, input.file, options);
   const request: DeployRequest = {
     ...{ ...input.request, Run, Selection: { Services: [Run.Service], Inactive: [] } },
-    Folder: { ...await thisMachine(context, input, details, {}), Built },
+    Folder: { ...await thisMachine(context, input, target, {}), Built },
     Resolve: flags.pull ? RESOLVE[flags.pull] : "as-compose",
     SendLogins: flags.withRegistryAuth === true,
   };
-  const sender = new DeploySender(context, stack, flags, input);
+  const sender = new DeploySender(context, stack, flags, { input, target });
   const answer = await sender.send(request, { pulls: true });
   for (const warning of answer.Warnings) context.warn(warning);
   return { ...answer.Services[0]!, hereId: request.Folder?.Node };
@@ -245,14 +245,14 @@ async function startDependencies(
   const { desired, file } = input;
   const needed = withDependencies(file, [key]).filter((one) => one !== key);
   if (needed.length === 0) return;
-  const { deployed } = await projectOf(context, input, key);
+  const { deployed, tasks } = await projectOf(context, input, key);
   const services = deployed.filter((one) => needed.includes(one.key));
   const keys = needed.filter((one) => !services.some(({ key }) => key === one));
   // The container's own wait finds out whether it can do without a dependency that has failed.
   const mayFail = [key, ...needed].some((one) =>
     Object.values(file.services[one]?.depends_on ?? {}).some(({ required }) => required === false)
   );
-  await startServices({ ...context, warn: context.print }, { name: desired.name, services })
+  await startServices({ ...context, warn: context.print }, { name: desired.name, services, tasks })
     .catch((error) => {
       if (!mayFail || error instanceof InterruptedError) throw error;
       context.warn(messageOf(error));

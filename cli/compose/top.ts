@@ -1,5 +1,5 @@
 import { defineVerb } from "../verb.ts";
-import { forContainers, isRunning, listContainers } from "./containers.ts";
+import { containersOf, forContainers, isRunning } from "./containers.ts";
 import { openProject } from "./project.ts";
 import { show } from "../show.ts";
 
@@ -13,10 +13,7 @@ export const verb = defineVerb({
     command.argument("[service...]", "Only these services").examples("fleet compose top db"),
   async run(context, keys) {
     const { client, env } = context;
-    const containers = await listContainers(
-      client,
-      await openProject(context, keys, { namesOnly: true }),
-    );
+    const containers = containersOf(await openProject(context, keys, { namesOnly: true }));
     const answers = await forContainers(
       containers.filter(isRunning),
       async ({ id, key, index }) => {

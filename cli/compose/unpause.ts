@@ -1,7 +1,6 @@
 import { segment } from "@/src/client/query.ts";
 import { defineVerb } from "../verb.ts";
-import { forContainers, isRunning, listContainers } from "./containers.ts";
-import { inspect } from "./inspected.ts";
+import { containersOf, forContainers, isRunning } from "./containers.ts";
 import { openProject } from "./project.ts";
 
 export const verb = defineVerb({
@@ -10,10 +9,12 @@ export const verb = defineVerb({
   async run(context, keys) {
     const { client, warn } = context;
     const project = await openProject(context, keys);
-    const running = (await listContainers(client, project)).filter(isRunning);
+    const running = containersOf(project).filter(isRunning);
     await forContainers(running, async ({ id, name }) => {
-      if (!(await inspect(client, id)).State?.Paused) return;
-      await client.post(`/containers/${segment(id)}/unpause`);
+      const path = `/containers/${segment(id)}`;
+      const { State } = await client.get<{ State?: { Paused?: boolean } }>(`${path}/json`);
+      if (!State?.Paused) return;
+      await client.post(`${path}/unpause`);
       warn(`${name} unpaused`);
     });
   },

@@ -4,7 +4,7 @@ import { ownBuild, storedImage } from "@/src/features/stacks/build/client/own_bu
 import type { BuildFlags } from "@/src/features/stacks/build/client/build_context.ts";
 import { engineImage } from "@/src/features/stacks/build/client/existing_image.ts";
 import { unknownService } from "@/src/features/stacks/request/unknown_service.model.ts";
-import { hasSucceeded } from "@/src/features/stacks/deploy/deployments.client.ts";
+import { hasSucceeded } from "@/src/features/stacks/records/model/goals.ts";
 import { taggedImage } from "@/src/model/images/tagged_image.ts";
 import { EXIT } from "../exit_codes.ts";
 import type { FlagsOf, FleetCommand } from "../fleet_command.ts";
@@ -24,7 +24,7 @@ import {
 import { isOwner, untilStarted } from "./until_started.ts";
 import { createUnused } from "./unused.ts";
 import { linesOf, verdictsOn } from "../jobs/readiness.ts";
-import { containersOf, graceMs } from "./containers.ts";
+import { containersOf, graceMs, tasksOf } from "./containers.ts";
 import { isOnlyCreated } from "@/src/model/containers/kept_containers.ts";
 import { DEFAULT_TIMEOUT_MS } from "@/src/features/stacks/records/model/stack.ts";
 
@@ -62,7 +62,7 @@ export const verb = defineVerb({
     checkFlags(flags);
     const inFiles = await readProject(given, keys);
     const findProject = () => projectInCluster(given, keys, inFiles);
-    const project = await findProject();
+    const project = await projectInCluster(given, keys, inFiles, { target: true });
     const all = Object.keys(project.file!.services);
     const named = [
       ...flags.attach ?? [],
@@ -105,6 +105,10 @@ export const verb = defineVerb({
     const kept = flags.noRecreate ? existing : [];
     const deployed = wanted.filter((key) => !kept.some((one) => one.key === key));
     if (kept.length > 0 && !dryRun) await keep(context, { ...project, services: kept }, flags);
+    const files = inFiles.forDeployment();
+    // A provider's program can run for minutes, and `keep` changes the stack.
+    const target = files && kept.length === 0 ? project.target : undefined;
+    let isSettled = false;
     const code = kept.length > 0 && deployed.length === 0 ? EXIT.ok : await up(
       context,
       kept.length > 0 ? deployed : keys,
@@ -116,6 +120,7 @@ export const verb = defineVerb({
         }),
         ...await buildFlags(context, project, deployed, flags),
         start: !flags.noStart,
+        onResult: (result) => isSettled = result.IsSettled,
         async follow(deployment, how) {
           await attachment?.begin(deployment.UpdatedAt);
           const hasMembers = project.deployed.some(({ service }) => isOwner(service.Spec));
@@ -131,15 +136,16 @@ export const verb = defineVerb({
           );
         },
       },
-      inFiles.forDeployment(),
+      { files, target },
     ).catch(fail);
     if (!code && !dryRun) {
       const now = flags.noStart ? (await findProject()).deployed : [];
       const created = now.filter(({ key, service }) =>
         wanted.includes(key) && isOnlyCreated(service)
       );
-      await untilSettled(context, [...existing, ...project.orphans, ...created]).catch(fail);
-      for (const { name } of containersOf({ ...project, services: created }, [])) {
+      const touched = [...existing, ...project.orphans, ...created];
+      if (!isSettled) await untilSettled(context, touched).catch(fail);
+      for (const { name } of containersOf({ ...project, services: created, tasks: [] })) {
         context.warn(`Container ${name} Created`);
       }
     }
@@ -185,7 +191,9 @@ async function keep(context: VerbContext, project: Project, { noStart, scale = [
     if (Replicas === undefined) continue;
     await putService(context, service, { ...service.Spec, Mode: { Replicated: { Replicas } } });
   }
-  if (!noStart) await startServices(context, project);
+  if (noStart) return;
+  const tasks = await tasksOf(context.client, project.services);
+  await startServices(context, { ...project, tasks });
 }
 
 /** As Compose does, builds only missing images, so that `up` runs what `build` has made. */

@@ -51,7 +51,7 @@ export async function look(
       all.filter((one) => one.ID === ID).map((service) => ({ key, service }))
     );
   const tasks = await tasksOf(client, services, isCurrent ? { "_up-to-date": ["true"] } : {});
-  return { services, tasks, containers: containersOf({ name, services }, tasks) };
+  return { services, tasks, containers: containersOf({ name, services, tasks }) };
 }
 
 /**

@@ -28,18 +28,26 @@ export const readEntrances = ({ client }: Context, stack: string): Promise<Entra
 /** The service's name in the compose file. */
 const keyOf = ({ Name }: Entrance, stack: string): string => Name.slice(stack.length + 1);
 
+interface PortWait {
+  /** The services to wait for; all if it is empty. */
+  readonly keys: readonly string[];
+  readonly timeoutMs: number;
+  /** The entrances, if the manager has just checked them. */
+  readonly known?: Entrance[] | undefined;
+}
+
 /**
  * Waits until the programs of a stack listen on the ports to which their domains lead. Returns the
  * entrances as they are then.
- * @param keys the services to wait for; all if it is empty
  * @throws NotConvergedError if the judge gives a service up, or the time is over
  */
 export function untilPortsOpen(
   context: Context,
   stack: string,
-  { keys, timeoutMs }: { readonly keys: readonly string[]; readonly timeoutMs: number },
+  { keys, timeoutMs, known }: PortWait,
 ): Promise<Entrance[]> {
   const { env, warn } = context;
+  if (known?.every(({ Shut }) => !Shut)) return Promise.resolve(known);
   const beganMs = env.now();
   const toldDomains = new Set<string>();
   const everyMs = () => toldDomains.size > 0 ? SLOW_POLL_MS : POLL_MS;

@@ -3,7 +3,7 @@ import { FleetError, messageOf } from "@/src/base/errors.ts";
 import { ApiError } from "@/src/client/client.ts";
 import { segment } from "@/src/client/query.ts";
 import type { DesiredStack } from "@/src/core/stack/convert/desired.ts";
-import type { StackDetails } from "@/src/features/stacks/overview/listed_stack.model.ts";
+import type { DeployTarget } from "@/src/features/stacks/overview/project_state.model.ts";
 import { PROJECT_LABEL } from "@/src/model/stacks/compose_labels.ts";
 import { labelledName } from "@/src/model/containers/container_name.ts";
 import { EXIT } from "../exit_codes.ts";
@@ -26,12 +26,14 @@ const RENAME_MS = 5_000;
 export async function findTakeover(
   { client, warn }: VerbContext,
   { name: stack, services, networks: wanted }: DesiredStack,
-  { Services }: StackDetails,
+  { Services, MayHaveComposeContainers }: DeployTarget,
 ): Promise<Takeover | undefined> {
   const isNew = Services.length === 0;
   const [containers, old] = await Promise.all([
     // A manager without a working engine can still update a stack.
-    oldContainers(client, stack).catch((error) => isNew ? Promise.reject(error) : []),
+    MayHaveComposeContainers
+      ? oldContainers(client, stack).catch((error) => isNew ? Promise.reject(error) : [])
+      : [],
     isNew ? oldNetworks(client, stack) : undefined,
   ]);
   // Compose has nothing here, as on any ordinary day, so no further request is needed.

@@ -16,7 +16,9 @@ import { followWithMembers, isOwner } from "../compose/until_started.ts";
 import { addressLines, afterPending, readEntrances, untilPortsOpen } from "./addresses.ts";
 import { addProjectFlags, composeFlags } from "./project_flags.ts";
 import { providing } from "./providers.ts";
-import type { Selection } from "@/src/features/stacks/request/request.model.ts";
+import type { Entrance } from "@/src/features/domains/model/served.ts";
+import type { DeployTarget } from "@/src/features/stacks/overview/project_state.model.ts";
+import type { DeployResult, Selection } from "@/src/features/stacks/request/request.model.ts";
 import { unknownService } from "@/src/features/stacks/request/unknown_service.model.ts";
 import { SAFE } from "../stack/follow_update.ts";
 import { SHOW_VALUES } from "../stack/compose_flags.ts";
@@ -33,6 +35,7 @@ export const parsePull = choice(...Object.keys(RESOLVE) as (keyof typeof RESOLVE
 
 /** `fleet compose up` sets the fields that are no flags. */
 type UpFlags = FlagsOf<typeof define> & Pick<DeployFlags, "builds" | "follow"> & {
+  readonly onResult?: (result: DeployResult) => void;
   readonly start?: boolean;
   readonly alwaysRecreateDeps?: boolean;
   readonly renewAnonVolumes?: boolean;
@@ -95,19 +98,24 @@ const define = (command: FleetCommand) =>
 
 export const verb = defineVerb({ define, run: up });
 
+/** What the caller of {@link up} has read already. */
+interface Earlier {
+  readonly files?: ReadStack | undefined;
+  readonly target?: DeployTarget | undefined;
+}
+
 /**
  * Deploys the project, or only `services` and what they depend on. Returns the exit code.
- * @param earlier the project's files, if the caller has read them already
  */
 export async function up(
   context: VerbContext,
   services: readonly string[],
   given: UpFlags,
-  earlier?: ReadStack,
+  earlier: Earlier = {},
 ): Promise<number | void> {
   const flags = deployFlags(context, services, given);
   const inputFlags = { ...flags, hasImage: imageCheck(context) };
-  const input = await readUncheckedInput(context, given.projectName, inputFlags, earlier);
+  const input = await readUncheckedInput(context, given.projectName, inputFlags, earlier.files);
   const { name: stack, services: specs } = input.desired;
   if (specs.length === 0) {
     throw new FleetError(
@@ -121,15 +129,21 @@ export async function up(
   const follow: DeployFlags["follow"] = (deployment, how) =>
     followWithMembers(context, deployment, { ...how, quiet: given.quiet });
   const allFlags = { ...(specs.some(isOwner) && { follow }), ...flags, ...orphans };
-  const code = await deployFiles(context, input, allFlags, { selection });
+  let known: Entrance[] | undefined;
+  const onResult = (result: DeployResult): void => {
+    known = result.Entrances;
+    given.onResult?.(result);
+  };
+  const { target } = earlier;
+  const code = await deployFiles(context, input, allFlags, { selection, target, onResult });
   if (code || given.dryRun) return code;
   const timeoutMs = given.waitTimeout ? given.waitTimeout / NS_PER_MS : DEFAULT_TIMEOUT_MS;
   const opened = flags.until === "healthy" &&
-    await untilPortsOpen(context, stack, { keys: services, timeoutMs });
+    await untilPortsOpen(context, stack, { keys: services, timeoutMs, known });
   if (given.quiet) return code;
   const entrances = opened
     ? await afterPending(context, stack, opened)
-    : await readEntrances(context, stack);
+    : known ?? await readEntrances(context, stack);
   for (const line of addressLines(stack, entrances)) context.print(line);
 }
 

@@ -57,14 +57,13 @@ async function up(files: Record<string, string>, { times = 1 } = {}) {
   };
 }
 
-const DETAILS = "GET /fleet/stacks/work";
-const CONTAINERS = "GET /containers/json";
+const TARGET = "GET /fleet/stacks/work/target";
 const DEPLOY = "POST /fleet/stacks/work/deploy";
 const deployments = (steps: string[]): number => steps.filter((step) => step === DEPLOY).length;
 
-Deno.test("up parses once on each side, and makes two requests before it deploys", async () => {
+Deno.test("up parses once on each side, and makes one request before it deploys", async () => {
   const { steps, stored } = await up(PLAIN, { times: 2 });
-  assert.deepEqual(steps, ["parse", DETAILS, CONTAINERS, DEPLOY, "parse"]);
+  assert.deepEqual(steps, ["parse", TARGET, DEPLOY, "parse"]);
   assert.deepEqual(stored.Overrides, ["compose.override.yaml"]);
 });
 
@@ -91,7 +90,7 @@ Deno.test("run parses once on the client, also with dependencies and flags", asy
 Deno.test("the first up also looks for the networks of Compose", async () => {
   const { steps } = await up(PLAIN);
   const before = steps.slice(0, steps.indexOf(DEPLOY)).sort();
-  assert.deepEqual(before, [CONTAINERS, DETAILS, "GET /networks", "parse"]);
+  assert.deepEqual(before, [TARGET, "GET /networks", "parse"]);
 });
 
 Deno.test("files that mean something else to the manager are deployed as one merged text", async () => {

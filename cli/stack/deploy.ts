@@ -10,6 +10,7 @@ import { BuildLog } from "@/src/core/stack/build/build_log.ts";
 import {
   type DeployAnswer,
   type DeployRequest,
+  type DeployResult,
   type Selection,
   type ShownPlan,
   wholeStackPruned,
@@ -25,6 +26,7 @@ import {
   type StackInput,
 } from "@/src/features/stacks/read/client/stack_input.ts";
 import type { Deployment } from "@/src/features/stacks/records/model/stack.ts";
+import type { DeployTarget } from "@/src/features/stacks/overview/project_state.model.ts";
 import { confirm } from "../confirm.ts";
 import { EXIT } from "../exit_codes.ts";
 import { oldProxies } from "../project/compose_project.ts";
@@ -36,7 +38,7 @@ import { warningOnce } from "../warning_once.ts";
 import { addComposeFlags, SHOW_VALUES } from "./compose_flags.ts";
 import { type Extent, followDeployment, unchangedLine } from "./follow.ts";
 import { thisMachine } from "./machine.ts";
-import { managersStack } from "./stack_details.ts";
+import { deployTarget, managersStack } from "./stack_details.ts";
 import { SAFE, showUpdate } from "./follow_update.ts";
 import { changesNothing, doneLines } from "./deploy_result.ts";
 import { ACCEPT_DATA, DeploySender, START_EMPTY } from "./deploy_sender.ts";
@@ -119,6 +121,10 @@ interface DeployOptions {
   readonly selection?: Selection;
   /** Prints the plan of a dry run, in place of the usual lines. */
   readonly show?: (plan: ShownPlan) => void;
+  /** The stack in the cluster, if the caller has just read it. */
+  readonly target?: DeployTarget | undefined;
+  /** Gets the stack's state if the deployment changes nothing, and has nothing to wait for. */
+  readonly onResult?: (result: DeployResult) => void;
 }
 
 /** Builds a project's images, submits its files and follows the deployment. */
@@ -126,15 +132,17 @@ export async function deployFiles(
   given: VerbContext,
   read: StackInput,
   flags: DeployFlags,
-  { selection, show }: DeployOptions = {},
+  { selection, show, onResult, ...known }: DeployOptions = {},
 ): Promise<number | void> {
   const context = warningOnce(given);
   const stack = read.desired.name;
-  const { input, takeover, request } = await prepare(context, read, flags, selection);
-  const sender = new DeploySender(context, stack, flags, input);
+  const target = known.target ?? await deployTarget(context.client, stack);
+  const { input, takeover, request } = await prepare(context, read, target, flags, selection);
+  const sender = new DeploySender(context, stack, flags, { input, target });
   if (!flags.dryRun && hasBuilds(input)) await checkBeforeBuild(sender, request);
   const { Built, ...log } = await build(context, input, flags);
-  const built = { ...request, ...log, Folder: { ...request.Folder, Built } };
+  const Folder = { ...request.Folder, Built };
+  const built = { ...request, ...log, Folder, ...(onResult && { AskResult: true }) };
   if (flags.dryRun || takeover) {
     const plan = await sender.send({ ...built, DryRun: true }, { pulls: !flags.dryRun });
     warnOfPlan(context, plan, built, flags);
@@ -151,6 +159,7 @@ export async function deployFiles(
       ? await sender.sendAnswered(built)
       : await sender.send(built, { asksBeforeUndo: true, offersSafe: true, pulls: true });
     warnOfPlan(context, answer, built, flags);
+    if (answer.Result) onResult?.(answer.Result);
     const code = await followAnswer(context, stack, answer, flags, takeoverSignal);
     const failures = failuresOf(answer);
     for (const failure of failures) context.warn(`error: ${failure}`);
@@ -195,12 +204,12 @@ interface Prepared {
 async function prepare(
   context: VerbContext,
   unchecked: StackInput,
+  details: DeployTarget,
   flags: DeployFlags,
   selection: Selection | undefined,
 ): Promise<Prepared> {
   const { client } = context;
   const stack = unchecked.desired.name;
-  const details = await managersStack(client, stack);
   // Writing the cluster's edits into the files must know in which form the cluster keeps them.
   const read = details.HasEdits ? await unchecked.checked() : unchecked;
   const takeover = await findTakeover(context, read.desired, details);

@@ -4,6 +4,8 @@
  */
 import { printableLine } from "@/src/base/printable.ts";
 import { submit } from "@/src/features/stacks/deploy/deployments.client.ts";
+import { withDigests } from "@/src/features/stacks/deploy/digests.client.ts";
+import type { DeployTarget } from "@/src/features/stacks/overview/project_state.model.ts";
 import { withMeaningCheck } from "@/src/features/stacks/deploy/meaning_check.client.ts";
 import type { StackInput } from "@/src/features/stacks/read/client/stack_input.ts";
 import { lostSentence, startWithout } from "@/src/features/stacks/request/lost_data.model.ts";
@@ -41,6 +43,12 @@ interface Steps {
   readonly pulls?: boolean;
 }
 
+interface ProjectFiles {
+  readonly input: StackInput;
+  /** What the cluster has of the stack. */
+  readonly target: DeployTarget;
+}
+
 type Questions = Pick<DeployRequest, "AskConsent" | "AskBeforeUndo" | "OfferSafe">;
 type Answers = Pick<DeployRequest, "StartEmpty" | "MayOpen" | "Safe">;
 
@@ -51,15 +59,17 @@ export class DeploySender {
   /** From the flags and the terminal. They hold for all later requests of the command. */
   #answers: Answers;
 
-  /** @param input the project's files, if the requests are made from them */
-  constructor(context: VerbContext, stack: string, flags: Flags, input?: StackInput) {
+  /** @param files are given if the requests are made from a project's files */
+  constructor(context: VerbContext, stack: string, flags: Flags, files?: ProjectFiles) {
     const { client, env } = context;
     const post = (request: DeployRequest) => submit(client, stack, request);
     const StartEmpty = [...flags.acceptData ?? [], ...flags.startEmpty ?? []]
       .map((name) => dataName(name, env.cwd()));
     this.#context = context;
     this.#flags = flags;
-    this.#submit = input ? withMeaningCheck(env, input, post) : post;
+    this.#submit = files
+      ? withMeaningCheck(env, files.input, withDigests(files.target, post))
+      : post;
     this.#answers = {
       ...(StartEmpty.length > 0 && { StartEmpty }),
       ...(flags.safe !== undefined && { Safe: flags.safe }),

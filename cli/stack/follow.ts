@@ -2,7 +2,8 @@
 import { printableLine } from "@/src/base/printable.ts";
 import { ApiError, ConnectError } from "@/src/client/client.ts";
 import type { ApiTask } from "@/src/client/api_types.ts";
-import { deploymentSource, hasSucceeded } from "@/src/features/stacks/deploy/deployments.client.ts";
+import { deploymentSource } from "@/src/features/stacks/deploy/deployments.client.ts";
+import { hasSucceeded } from "@/src/features/stacks/records/model/goals.ts";
 import { causeOf, findingsOf } from "@/src/features/stacks/verdict/deployment_findings.model.ts";
 import { findingLines } from "@/src/features/stacks/records/model/finding.ts";
 import type { Deployment } from "@/src/features/stacks/records/model/stack.ts";

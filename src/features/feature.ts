@@ -13,6 +13,8 @@ import type { ReaderJobs } from "../wiring/file_reader.ts";
 import type { RouteFeature } from "../api/routes/route.ts";
 import type { DataFeature } from "../api/data_feature.ts";
 import type { ProxyFeature } from "../api/proxy_feature.ts";
+import type { RouteParts } from "../api/routes/parts.ts";
+import type { EntranceFeature } from "@/src/features/domains/model/served.ts";
 import type { AccessFeature } from "../core/access/feature.ts";
 import type { LoopFeature } from "../roles/manager/control_loops.ts";
 import type { StandbyPartFeature } from "../roles/manager/cluster_work.ts";
@@ -58,6 +60,7 @@ export interface Feature<Own extends object = object>
     SightFeature,
     DataFeature,
     ProxyFeature,
+    EntranceFeature<RouteParts>,
     DashboardFeature,
     NodeFeature<Own> {
   readonly jobKinds?: readonly JobRules[];

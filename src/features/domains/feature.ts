@@ -12,6 +12,7 @@ import { problems } from "./core/problems.ts";
 import { domainRoutes } from "./routes/domains.ts";
 import { checkDomains, checkTakeOver } from "./core/rights.ts";
 import { dashboardRoutes } from "./routes/dashboard.ts";
+import { checkEntrances } from "./routes/served.ts";
 import { watchAccess } from "./enforced_access.handlers.ts";
 import { protectionMigrations } from "./core/migrations.ts";
 
@@ -38,5 +39,6 @@ export const domains: Feature<OwnProxy> = {
     leader.group.go("ports of domains", (signal) => new PortWatch(leader).run(signal));
   },
   watchAccess,
+  checkEntrances,
   specChecks: [checkDomains, checkTakeOver],
 };

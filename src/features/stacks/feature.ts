@@ -51,6 +51,7 @@ import { watchFiles } from "./project_files/stale_files.leader.ts";
 import { wayBack } from "./versions/core/rollback_target.ts";
 import { judgeApps } from "./status/core/verdicts.ts";
 import { riskProblems } from "./status/core/problems.ts";
+import { projectStateRoutes } from "./overview/project_state.routes.ts";
 import { statusRoutes } from "./status/status.routes.ts";
 import { checkSeal } from "@/src/core/stack/seal/check_seal.ts";
 import { STACK_LABEL } from "@/src/core/stack/naming.ts";
@@ -184,7 +185,14 @@ export const stacks: Feature<Pick<Host, "engine" | "tasks">> = {
   reconcilers: (
     random,
   ) => [...stackReconcilers(), operationReconciler(random), ownMoveReconciler(random)],
-  routes: [...stackRoutes, ...operationRoutes, ...shareRoutes, ...standbyRoutes, ...statusRoutes],
+  routes: [
+    ...stackRoutes,
+    ...projectStateRoutes,
+    ...operationRoutes,
+    ...shareRoutes,
+    ...standbyRoutes,
+    ...statusRoutes,
+  ],
   // The parts of the node that `nodeCalls` gets.
   open: ({ engine, tasks }) => ({ engine, tasks }),
   nodeCalls: ({ engine, tasks }) =>

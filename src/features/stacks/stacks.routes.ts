@@ -25,6 +25,7 @@ import { bounded } from "./versions/core/keep_version.ts";
 import { EjectRequest } from "./takeover/eject.model.ts";
 import { shownProject } from "./versions/model/version_files.ts";
 import { DeployRequest, logFields } from "./request/request.model.ts";
+import { RequestWithDigests } from "./request/digests.model.ts";
 import type { StackDetails } from "./overview/listed_stack.model.ts";
 import { DownRequest } from "./down/down_request.model.ts";
 import type { KeptData } from "./data/kept_data.model.ts";
@@ -161,7 +162,7 @@ export const stackRoutes: readonly Route[] = [
     right: "deploy",
     sight: "stack",
     dashboard: "operator",
-    body: [DeployRequest, "compose file"],
+    body: [RequestWithDigests, "compose file"],
     async serve(c, parts) {
       const { deployStack } = await import("./deploy/handlers/deploy.ts");
       return c.json(await deployStack(parts, stackIn(c), parts.body, c.req.raw.signal));

@@ -20,11 +20,11 @@ async function workOf(world: LiveWorld, line: string) {
   return { entries, requests: paths.filter((path) => !path.startsWith("/fleet/operations/")) };
 }
 
-Deno.test("restart, stop and start ask for each list once", async () => {
+Deno.test("restart, stop and start ask once before they begin", async () => {
   await using world = await LiveWorld.start(apps(3));
   for (const line of ["restart app0", "stop", "start"]) {
     const { requests } = await workOf(world, line);
-    assert.deepEqual(requests, ["/services", "/tasks", "/fleet/operations"], line);
+    assert.deepEqual(requests, ["/fleet/stacks/shop/state", "/fleet/operations"], line);
   }
 });
 
@@ -37,7 +37,7 @@ Deno.test("the restarts of independent services share their entries", async () =
 
 Deno.test("restart, stop and start of one service need few entries", async () => {
   await using world = await LiveWorld.start(apps(1));
-  for (const [line, most] of [["restart", 10], ["stop", 4], ["start", 6]] as const) {
+  for (const [line, most] of [["restart", 4], ["stop", 2], ["start", 2]] as const) {
     const { entries } = await workOf(world, line);
     assert.ok(entries <= most, `${line}: ${entries} entries`);
   }
@@ -60,19 +60,12 @@ async function deployed(cluster: CliCluster, web?: string): Promise<void> {
   cluster.finish("work", 1);
 }
 
-const UNCHANGED_UP = [
-  "/services",
-  "/fleet/stacks/work",
-  "/containers/json",
-  "/fleet/stacks/work/deploy",
-  "/fleet/stacks/work/entrances",
-  "/fleet/readiness",
-];
+const UNCHANGED_UP = ["/fleet/stacks/work/state", "/fleet/stacks/work/deploy"];
 
 Deno.test("an unchanged up takes its result from the manager's answer", async () => {
   await using cluster = composeCluster();
   await deployed(cluster);
-  assert.deepEqual((await requestsOf(cluster, "up -d")).sort(), UNCHANGED_UP.toSorted());
+  assert.deepEqual(await requestsOf(cluster, "up -d"), UNCHANGED_UP);
 });
 
 Deno.test("the addresses of an app cost up no further request", async () => {
@@ -91,12 +84,10 @@ Deno.test("an unchanged up does not store the version again", async () => {
   assert.equal(storedAt(), first);
 });
 
-Deno.test("ps asks for the nodes beside the tasks", async () => {
+Deno.test("ps asks once", async () => {
   await using cluster = composeCluster();
   await deployed(cluster);
-  const requests = await requestsOf(cluster, "ps");
-  assert.deepEqual(requests.slice(0, 3).sort(), ["/nodes", "/services", "/tasks"]);
-  assert.equal(requests.length, 5, "and one request for each container");
+  assert.deepEqual(await requestsOf(cluster, "ps"), ["/fleet/stacks/work/state"]);
 });
 
 Deno.test("logs requests the next log early, and prints the logs in order", async () => {

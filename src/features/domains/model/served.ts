@@ -1,4 +1,5 @@
 /** What the nodes say now about the addresses of a service. */
+import type { StoredFeature } from "@/src/model/objects.ts";
 import type { ListedDomain } from "./listed_domain.ts";
 import type { ClosedPlace } from "@/src/model/ports/public_ports.ts";
 
@@ -44,4 +45,9 @@ export interface Entrance extends Pick<Served, "Shut"> {
   readonly Addresses: readonly Address[];
   /** Sentences on the public nodes that keep its ports from the internet. */
   readonly Notes: readonly string[];
+}
+
+/** Lets a deployment's route check the addresses of its stack. `Parts` is what a route can use. */
+export interface EntranceFeature<Parts> extends StoredFeature {
+  checkEntrances?(parts: Parts, stack: string, signal: AbortSignal): Promise<Entrance[]>;
 }

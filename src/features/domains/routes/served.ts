@@ -79,7 +79,7 @@ export const entrancesRoute: Route = route(
   },
 );
 
-async function checkEntrances(
+export async function checkEntrances(
   parts: RouteParts,
   stack: string,
   signal: AbortSignal,

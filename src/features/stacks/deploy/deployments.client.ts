@@ -5,6 +5,7 @@ import { segment } from "@/src/client/query.ts";
 import type { DeployAnswer, DeployRequest } from "../request/request.model.ts";
 import type { StackDetails } from "../overview/listed_stack.model.ts";
 import type { Deployment } from "../records/model/stack.ts";
+import { hasSucceeded } from "../records/model/goals.ts";
 import { BuildError } from "@/src/core/stack/build/build_error.ts";
 import type { JobSource } from "@/src/client/until_ended.ts";
 
@@ -32,22 +33,6 @@ export async function recordAborted(
 ): Promise<void> {
   const body = { ...log, Reason: error instanceof BuildError ? error.reason : messageOf(error) };
   await client.post(`${stackPath(stack)}/aborted`, { body }).catch(() => {});
-}
-
-/** Each goal includes the ones before it. */
-const GOALS: readonly Deployment["Goal"][] = ["started", "healthy", "stable"];
-
-/**
- * Whether the deployment has met a client's goal. The leader's verdict may still follow.
- * @param goal the caller's own goal. The record has another one if a second client has deployed the
- * same version meanwhile, with other flags.
- */
-export function hasSucceeded({ Result, ReachedAt, Goal }: Deployment, goal = Goal): boolean {
-  if (Result === "converged") return true;
-  const hasReachedGoal = ReachedAt !== undefined && GOALS.indexOf(Goal) >= GOALS.indexOf(goal);
-  if (!hasReachedGoal) return false;
-  // A later failure does not change that the services have started.
-  return Result === "deploying" || goal === "started";
 }
 
 /**

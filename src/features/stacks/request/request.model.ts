@@ -1,4 +1,5 @@
 /** The request with which clients deploy a stack, and the answer that they get. */
+import type { Entrance } from "@/src/features/domains/model/served.ts";
 import { bool, type Infer, int, list, map, obj, oneOf, opt, str, uint } from "@/src/model/json.ts";
 import { StackProject } from "@/src/model/stacks/stack_project.ts";
 import { type Deployment, Goal, OnDisk, PathState } from "../records/model/stack.ts";
@@ -185,6 +186,8 @@ export const DeployRequest = obj({
    * deployment also drops a service with such protection, as when both are renamed.
    */
   MayOpen: opt(bool),
+  /** Asks for the answer's `Result`. */
+  AskResult: opt(bool),
   ...logFields,
 });
 export type DeployRequest = Infer<typeof DeployRequest>;
@@ -215,6 +218,13 @@ export interface ShownPlan {
   readonly Changes: readonly string[];
 }
 
+/** The state of a stack after a deployment that has changed nothing. */
+export interface DeployResult {
+  /** Whether the containers of all removed replicas have ended. */
+  readonly IsSettled: boolean;
+  readonly Entrances: Entrance[];
+}
+
 export interface DeployAnswer {
   /** The number of the stack's version after the deployment, or 0 if nothing was deployed. */
   readonly Version: number;
@@ -239,10 +249,14 @@ export interface DeployAnswer {
   readonly Undoes?: readonly string[];
   /** Set if the files do not have the request's `Meaning`. Nothing was planned or deployed. */
   readonly HasOtherMeaning?: boolean;
+  /** The keys of the `Digests` whose contents the stack lacks. Nothing was planned or deployed. */
+  readonly Lacks?: readonly string[];
   /** Whether the plan is that of a safe update. */
   readonly IsSafe?: boolean;
   /** Absent if nothing was deployed, or nothing yet. */
   readonly Deployment?: Deployment;
+  /** Only on request, and only if the deployment has changed nothing and has met its goal. */
+  readonly Result?: DeployResult;
   /** The id of the safe update that will make the deployment. */
   readonly Update?: string;
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { sleep } from "@/src/base/clock.ts";
 import { SeededRandom } from "@/src/base/random.ts";
 import { initialClusterSpec } from "@/src/core/control/cluster.ts";
-import { hasSucceeded } from "@/src/features/stacks/deploy/deployments.client.ts";
+import { hasSucceeded } from "@/src/features/stacks/records/model/goals.ts";
 import type { DeployRequest } from "@/src/features/stacks/request/request.model.ts";
 import type { Deployment } from "@/src/features/stacks/records/model/stack.ts";
 import { CLUSTER_DEFAULTS } from "@/src/model/cluster/cluster.ts";

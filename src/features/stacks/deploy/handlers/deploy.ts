@@ -22,19 +22,20 @@ import { behindRefusal } from "../../images/core/files_behind.ts";
 import type { PlanInput } from "../../plan/core/plan_input.ts";
 import { openingRefusal } from "../../protection/core/opened_domains.ts";
 import { isGivenUp } from "../../request/lost_data.model.ts";
+import type { Infer } from "@/src/model/json.ts";
+import { hasSucceeded } from "../../records/model/goals.ts";
+import type { RequestWithDigests } from "../../request/digests.model.ts";
+import { resultOf } from "./result.ts";
+import { withStoredContents } from "./stored_contents.ts";
 import { joinRefusals } from "../../writes/core/joined_refusals.ts";
 
-/**
- * The answer if the manager reads another stack from the files than the client did. The client then
- * sends one merged text in their place.
- */
-const OTHER_MEANING: DeployAnswer = {
+/** The answer to a request that the client must send again in another form. */
+const NOTHING_PLANNED: DeployAnswer = {
   Version: 0,
   Services: [],
   Warnings: [],
   Plan: { Networks: [], Files: [], Services: [], Mounts: {}, Lines: [], Changes: [] },
   Pulls: [],
-  HasOtherMeaning: true,
 };
 
 /**
@@ -45,14 +46,16 @@ const OTHER_MEANING: DeployAnswer = {
 export async function deployStack(
   parts: RouteParts,
   stack: string,
-  request: DeployRequest,
+  sent: Infer<typeof RequestWithDigests>,
   signal: AbortSignal,
 ): Promise<DeployAnswer> {
+  const request = await withStoredContents(parts, stack, sent, signal);
+  if ("Lacks" in request) return { ...NOTHING_PLANNED, Lacks: request.Lacks };
   let planning: Planning;
   try {
     planning = await beginPlanning(parts, stack, request, { signal, isQuick: false });
   } catch (error) {
-    if (error instanceof OtherMeaningError) return OTHER_MEANING;
+    if (error instanceof OtherMeaningError) return { ...NOTHING_PLANNED, HasOtherMeaning: true };
     throw error;
   }
   for (let attempt = 1;; attempt++) {
@@ -107,8 +110,13 @@ async function deploy(planning: Planning, planned: Planned): Promise<DeployAnswe
     Name,
     Changed: isChanged(Name),
   }));
+  const isOver = answer.Plan.Changes.length === 0 && hasSucceeded(deployment);
+  // The deployment is stored, so a failure here only leaves the questions to the client.
+  const Result = request.AskResult && isOver &&
+    await resultOf(parts, args.name, signal).catch(() => undefined);
   return {
     ...answer,
+    ...(Result && { Result }),
     Version: number,
     Services,
     Deployment: deployment,
