@@ -14,6 +14,11 @@ export const MAX_ASKED = 16;
 /** How often a node is asked for a pending task, before the task is placed without its answer. */
 const MAX_ATTEMPTS = 3;
 const RETRY_MS = 1_000;
+/**
+ * An attempt asks this often without a pause while the answers are outdated. A failover changes its
+ * volume several times within a moment, and the app waits meanwhile.
+ */
+const MAX_OUTDATED = 2;
 
 export class PendingSearch {
   readonly #work: VolumeWork;
@@ -79,9 +84,12 @@ export class PendingSearch {
     });
   }
 
-  /** Stores the node's answer. Returns false if it was outdated on arrival. */
-  #ask(nodeId: string, signal: AbortSignal): Promise<boolean> {
-    return fetchReport(this.#work.options, nodeId, () => this.tasks(), signal);
+  /** Stores the node's answer. Returns false if each answer was outdated on arrival. */
+  async #ask(nodeId: string, signal: AbortSignal): Promise<boolean> {
+    for (let asked = 0; asked < MAX_OUTDATED; asked++) {
+      if (await fetchReport(this.#work.options, nodeId, () => this.tasks(), signal)) return true;
+    }
+    return false;
   }
 
   tasks(): Task[] {
