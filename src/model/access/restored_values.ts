@@ -4,11 +4,15 @@ import type { ServiceSpec } from "../services/service_spec.ts";
 import { HIDDEN, isPlaceholder, isSecretVariable, SECRET_ENV_LABEL } from "./hidden_values.ts";
 import { changeSpecValues, valuesOf } from "./spec_values.ts";
 
+/** A quick test, which spares most specs the walk through all their values. */
+const mayHavePlaceholder = (spec: ServiceSpec): boolean => JSON.stringify(spec).includes(HIDDEN);
+
 /**
  * Puts the stored values back in place of hidden ones. To scale or restart a service, a client sends
  * the spec as it has read it.
  */
 export function withStoredValues(given: ServiceSpec, stored: ServiceSpec): ServiceSpec {
+  if (!mayHavePlaceholder(given)) return given;
   const storedValues = valuesOf(stored);
   const storedLabels = stored.TaskTemplate?.ContainerSpec?.Labels;
   const secrets: string[] = [];
@@ -34,6 +38,7 @@ function withSecretMarks(spec: ServiceSpec, secrets: readonly string[]): Service
 
 /** An exported file must not make the placeholder a password. @throws FleetError invalid */
 export function checkNoneHidden(spec: ServiceSpec): void {
+  if (!mayHavePlaceholder(spec)) return;
   const [place] = [...valuesOf(spec)].find(([, value]) => isPlaceholder(value)) ?? [];
   if (place === undefined) return;
   const service = spec.Name ?? "the service";

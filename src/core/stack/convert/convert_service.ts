@@ -1,4 +1,5 @@
 /** Converts one service of a compose file to a service spec of Docker's API. */
+import { perObject } from "../../../base/per_object.ts";
 import { CONTAINER_NAME_LABEL, stackService } from "../../../model/stacks/compose_labels.ts";
 import { createCapabilities } from "../../../model/containers/capabilities.ts";
 import { DOMAIN_LABEL } from "../../../model/domains/service_domains.ts";
@@ -112,12 +113,15 @@ function convertTask(
   });
 }
 
+/** Cached, because a deployment converts each service several times. */
+const variablesOf = perObject((environment: NonNullable<ServiceEntry["environment"]>) =>
+  Object.entries(environment).map(([key, value]) => value === null ? key : `${key}=${value}`).sort()
+);
+
 function convertContainer(stack: string, entry: ServiceEntry, file: StackFile): ContainerSpec {
   const capabilities = createCapabilities(entry.cap_add, entry.cap_drop);
   const mounts = convertMounts(stack, entry, file);
   const health = convertHealthcheck(entry);
-  const env = Object.entries(entry.environment ?? {})
-    .map(([key, value]) => value === null ? key : `${key}=${value}`).sort();
   const dns = dropEmpty({
     Nameservers: entry.dns,
     Search: entry.dns_search,
@@ -129,7 +133,7 @@ function convertContainer(stack: string, entry: ServiceEntry, file: StackFile): 
     Command: entry.entrypoint,
     Args: entry.command,
     Hostname: entry.hostname,
-    Env: env,
+    Env: entry.environment && variablesOf(entry.environment),
     Dir: entry.working_dir,
     User: entry.user,
     Groups: entry.group_add,

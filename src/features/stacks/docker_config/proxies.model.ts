@@ -29,6 +29,7 @@ export const proxiesIn = (env: readonly string[]): Proxies =>
 export function proxiesOf({ TaskTemplate }: ServiceSpec): Proxies {
   const { Env = [], Labels } = TaskTemplate?.ContainerSpec ?? {};
   const names = namesIn(Labels?.[PROXIES_LABEL]);
+  if (names.length === 0) return {};
   return filterValues(proxiesIn(Env), (_, name) => names.includes(name));
 }
 
@@ -39,6 +40,7 @@ export function proxiesOf({ TaskTemplate }: ServiceSpec): Proxies {
 export function withProxies(spec: ServiceSpec, proxies: Proxies): ServiceSpec {
   const container = spec.TaskTemplate?.ContainerSpec ?? {};
   const oldNames = Object.keys(proxiesOf(spec));
+  if (oldNames.length + Object.keys(proxies).length === 0) return spec;
   const ofFile = (container.Env ?? []).filter((variable) => !oldNames.includes(nameOf(variable)));
   const namesInFile = new Set(ofFile.map(nameOf));
   const newNames = NAMES.filter((name) => proxies[name] && !namesInFile.has(name)).sort();
