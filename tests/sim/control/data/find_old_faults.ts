@@ -8,7 +8,7 @@ import { OLD_FAULTS, type OldFault, patchesOf } from "./old_faults.ts";
 import { drawDataOptions } from "./options.ts";
 import { simulateData } from "./run.ts";
 
-const MAX_SEEDS = 40;
+const MAX_SEEDS = 100;
 const SEARCH = "--search";
 
 const run = ({ options }: OldFault, seed: number) =>

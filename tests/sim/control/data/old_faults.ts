@@ -95,7 +95,7 @@ export const OLD_FAULTS: Readonly<Record<string, OldFault>> = {
   },
   "the node does not check after a restore of the cluster": {
     ...NO_CHECK,
-    options: { ...PLAIN, length: 3, steps: ["wiped disk", "restore the cluster"] },
+    options: { ...PLAIN, nodes: 2, length: 8, steps: ["wiped disk", "restore the cluster"] },
     failure: /^rule 2: .* starts without/,
   },
   "a stack that is down forgets its data": {

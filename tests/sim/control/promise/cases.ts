@@ -7,8 +7,7 @@ import type { AppOptions, PromiseOptions } from "./options.ts";
 import { simulatePromises } from "./run.ts";
 
 const SHOP: AppOptions = { name: "shop", home: 0, data: "volume", gibibytes: 0, standby: {} };
-const THREE_MANAGERS: PromiseOptions = {
-  seed: 1,
+const THREE_MANAGERS: Omit<PromiseOptions, "seed"> = {
   machines: 3,
   managers: 3,
   hasNat: false,
@@ -26,9 +25,12 @@ const BEHIND_FORWARDING_ROUTER: Partial<PromiseOptions> = {
 };
 
 /** With some seeds, a failover has so much time to spare that a wait for the router goes unnoticed. */
-const SEED_WITHOUT_SLACK = 2;
+const ROUTER_SEEDS = 6;
 
-export const CASES: Readonly<Record<string, Partial<PromiseOptions>>> = {
+/** A case runs with the seeds from 1 to `seeds`. */
+type Case = Partial<Omit<PromiseOptions, "seed">> & { readonly seeds?: number };
+
+export const CASES: Readonly<Record<string, Case>> = {
   "a dead data disk fails over": { apps: [{ ...SHOP, data: "both" }], events: ["data disk dies"] },
   "a small app loses no more than its early copies promise": {
     hasSmallApps: true,
@@ -69,7 +71,7 @@ export const CASES: Readonly<Record<string, Partial<PromiseOptions>>> = {
     events: ["power cut of the first machine"],
   },
   "a router that answers prevents no failover": {
-    seed: SEED_WITHOUT_SLACK,
+    seeds: ROUTER_SEEDS,
     managers: 1,
     hasNat: true,
     apps: [{ ...SHOP, home: 2 }],
@@ -77,7 +79,7 @@ export const CASES: Readonly<Record<string, Partial<PromiseOptions>>> = {
   },
   "a router that forwards its ports and answers pings prevents no failover": {
     ...BEHIND_FORWARDING_ROUTER,
-    seed: SEED_WITHOUT_SLACK,
+    seeds: ROUTER_SEEDS,
     events: ["power cut"],
   },
   "a machine without its agent answers through its router, and stays the only writer": {
@@ -159,8 +161,11 @@ export const CASES: Readonly<Record<string, Partial<PromiseOptions>>> = {
 
 /** Undefined if the case passes. */
 export async function failureOfCase(name: string): Promise<string | undefined> {
-  const options = must(CASES[name], `the case "${name}"`);
-  return (await simulatePromises({ ...THREE_MANAGERS, ...options })).failure;
+  const { seeds = 1, ...options } = must(CASES[name], `the case "${name}"`);
+  for (let seed = 1; seed <= seeds; seed++) {
+    const { failure } = await simulatePromises({ ...THREE_MANAGERS, ...options, seed });
+    if (failure !== undefined) return failure;
+  }
 }
 
 if (import.meta.main) console.log(await failureOfCase(Deno.args[0]!) ?? "passed");

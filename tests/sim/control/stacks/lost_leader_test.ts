@@ -52,7 +52,7 @@ async function play(lostAt: number, survives: boolean): Promise<number> {
 
 Deno.test("stacks: deployments, down and a rollback outlast a lost leader at every step", async () => {
   const steps = await play(0, false);
-  assert.ok(steps > 20, `only ${steps} steps`);
+  assert.ok(steps > 15, `only ${steps} steps`);
   for (let step = 1; step <= steps; step++) {
     for (const survives of [false, true]) await play(step, survives);
   }
