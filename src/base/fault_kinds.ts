@@ -332,6 +332,13 @@ export const FAULT_KINDS = {
     sentence: "it could not remove the snapshot of a failed backup, so a restore may use it",
     wayOut: "remove that snapshot with restic forget",
   },
+  "backup-inexact": {
+    ...EVENT,
+    forMs: 25 * 60 * MINUTE_MS,
+    sentence:
+      "a backup has too many targets of links or names of attributes that are not UTF-8, so a restore can change some",
+    wayOut: "convert them to UTF-8, or spread the data over several apps",
+  },
   "backup-unread": {
     ...EVENT,
     sentence:

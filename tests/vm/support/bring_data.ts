@@ -27,7 +27,8 @@ const WAYS: Readonly<Record<string, (source: string, work: string) => Promise<st
     const url = Deno.env.get("RESTIC_REPOSITORY")!;
     const password = Deno.env.get("RESTIC_PASSWORD")!;
     const restic = new Restic({ url, password, env: {} }, `${work}/cache`);
-    await restorePaths(restic, { snapshot: "latest", paths: [source] }, `${work}/latest`, signal);
+    const files = { snapshot: "latest", paths: [source], exactBytes: new Map() };
+    await restorePaths(restic, files, `${work}/latest`, signal);
     return `${work}/latest${source}`;
   },
   /** As for a move or a standby. The later copies change trees that have labels already. */

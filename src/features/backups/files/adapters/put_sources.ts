@@ -20,13 +20,14 @@ import type { LocalVolume } from "@/src/features/volumes/inventory/adapters/engi
 import { treeMissing } from "@/src/features/volumes/kept/adapters/kept_source.ts";
 import { checkAsideMounts, listAside } from "@/src/features/volumes/set_aside/adapters/entries.ts";
 import { restorePaths } from "../../restore/adapters/restore_paths.ts";
+import { exactBytesOf } from "../../repository/adapters/exact_bytes.ts";
 import type { Restic } from "../../repository/adapters/restic.ts";
 import { accessByPath, addItem } from "../../restore/adapters/add_item.ts";
 import { checkPaths } from "../../restore/adapters/write_project.ts";
 import type { ProjectOrder } from "../../records/model/project_folder.ts";
 import type { PutResult } from "../backup_files.model.ts";
 import { putFiles, type PutJob } from "./put_files.ts";
-import { type SavedPath, savedRoom, savedRoot, withSqliteFiles } from "./saved_files.ts";
+import { savedData, type SavedPath, savedRoom, withSqliteFiles } from "./saved_files.ts";
 import { savedSpelling } from "./saved_names.ts";
 
 type Common = Pick<PutJob, "stack" | "folders" | "projects" | "spared" | "isDryRun">;
@@ -59,13 +60,14 @@ async function savedJob(
   if (isSetIdForbidden()) throw new FleetError("unavailable", SET_ID_FORBIDDEN);
   const data = await volumes.data.find(name, signal);
   const root = realPath(data.folder);
-  const from = await savedRoot(restic, { ...request, name: savedAs }, signal);
+  const { root: from, tags } = await savedData(restic, { ...request, name: savedAs }, signal);
   if (root !== from) checkNoPlantedLink(name, root, folders);
   const top = await savedSpelling(restic, { snapshot, root: from, inner }, signal);
   const paths = inner === "" ? [top] : withSqliteFiles(top);
   const { bytes, sparseFiles } = await savedRoom(restic, snapshot, paths, signal);
   const fetchInto = async (work: string) => {
-    await restorePaths(restic, { snapshot, paths, sparseFiles }, `${work}/${snapshot}`, signal);
+    const files = { snapshot, paths, sparseFiles, exactBytes: await exactBytesOf(tags) };
+    await restorePaths(restic, files, `${work}/${snapshot}`, signal);
     return `${work}/${snapshot}${from}`;
   };
   const job: PutJob = {

@@ -18,6 +18,8 @@ import {
 import { entryOf, type Line } from "../../restore/adapters/listed_entry.ts";
 import { readSnapshot } from "../../checks/adapters/restorable.ts";
 import { byteArgument } from "../../repository/adapters/byte_arguments.ts";
+import { exactBytesOf } from "../../repository/adapters/exact_bytes.ts";
+import { exactTarget } from "../../restore/adapters/mend_bytes.ts";
 import { partIdsOf, partsOf } from "../../repository/adapters/read_tags.ts";
 import type { Restic } from "../../repository/adapters/restic.ts";
 import { type Listed, listSnapshots } from "../../repository/adapters/snapshot_list.ts";
@@ -50,23 +52,33 @@ function rootIn(snapshot: Listed, name: string): string | undefined {
   return path !== undefined && path === cleanPath(path) ? path : undefined;
 }
 
-/** A snapshot's id is the hash of its file, so a path that its tags have named stays true. */
-const recentRoots = new Recent<string>({ keepMs: 30_000, maxValues: 16 });
-
-/** @throws FleetError not-found */
-export function savedRoot(restic: Restic, saved: SavedPath, signal: AbortSignal): Promise<string> {
-  const key = `${saved.snapshot} ${saved.name}`;
-  return recentRoots.getOrRead(key, () => readRoot(restic, saved, signal));
+interface SavedData {
+  /** Where the snapshot has the volume or folder. */
+  readonly root: string;
+  readonly tags: Listed["tags"];
 }
 
-async function readRoot(
+/** A snapshot's id is the hash of its file, so its tags stay true. */
+const recentData = new Recent<SavedData>({ keepMs: 30_000, maxValues: 16 });
+
+/** @throws FleetError not-found */
+export function savedData(
+  restic: Restic,
+  saved: SavedPath,
+  signal: AbortSignal,
+): Promise<SavedData> {
+  const key = `${saved.snapshot} ${saved.name}`;
+  return recentData.getOrRead(key, () => readData(restic, saved, signal));
+}
+
+async function readData(
   restic: Restic,
   { snapshot, name }: SavedPath,
   signal: AbortSignal,
-): Promise<string> {
-  const [listed] = await listSnapshots(restic, { args: [snapshot], signal });
+): Promise<SavedData> {
+  const [listed] = await listSnapshots(restic, { args: [snapshot], withExactBytes: true, signal });
   const root = listed && rootIn(listed, name);
-  if (root !== undefined) return root;
+  if (listed && root !== undefined) return { root, tags: listed.tags };
   throw new FleetError("not-found", `snapshot ${snapshot} has no ${dataTitle(name)}`);
 }
 
@@ -128,7 +140,7 @@ export async function listSaved(
   saved: SavedPath & { readonly pattern?: string | undefined },
   signal: AbortSignal,
 ): Promise<Listing> {
-  const root = await savedRoot(restic, saved, signal);
+  const { root } = await savedData(restic, saved, signal);
   const { top: _, ...listing } = await listTyped(restic, { ...saved, root }, signal);
   // The files beside a volume or folder belong to other data.
   const isLoneFile = saved.inner === "" && listing.Entry && listing.Entry.Type !== "folder";
@@ -227,7 +239,7 @@ export async function savedArchive(
   signal: AbortSignal,
 ): Promise<AsyncIterable<Uint8Array>> {
   const { snapshot } = saved;
-  const root = await savedRoot(restic, saved, signal);
+  const { root, tags } = await savedData(restic, saved, signal);
   const { Entry, top } = await listTyped(restic, { ...saved, root }, signal);
   if (!Entry) throw new FleetError("not-found", `snapshot ${snapshot} has no ${saved.as}`);
   const { Size: size = 0, Mode: mode = 0, Uid: uid = 0, Gid: gid = 0, Time = "" } = Entry;
@@ -239,10 +251,13 @@ export async function savedArchive(
   // restic's archive lacks the folder itself, and names each entry by its whole path on the node.
   async function* items(): AsyncGenerator<TarItem> {
     yield { ...header, type: "folder", body: [] };
+    const exactBytes = await exactBytesOf(tags);
     const prefix = `${top.slice(1)}/`;
     for await (const item of readTar(output)) {
       if (!item.path.startsWith(prefix)) continue;
-      yield { ...item, path: `${path}/${item.path.slice(prefix.length)}` };
+      const renamed = { ...item, path: `${path}/${item.path.slice(prefix.length)}` };
+      if (item.target === undefined) yield renamed;
+      else yield { ...renamed, target: exactTarget(item.target, exactBytes.get(`/${item.path}`)) };
     }
   }
   return writeTar(items());

@@ -12,7 +12,7 @@ import { MAX_CHARS, tooLong } from "./restic_output.ts";
 export const hasLostBytes = (path: string): boolean => path.includes("\ufffd");
 
 /** Go and JavaScript disagree on the number of lost characters. */
-const withoutCount = (path: string): string => path.replace(/\ufffd+/g, "\ufffd");
+export const withoutCount = (path: string): string => path.replace(/\ufffd+/g, "\ufffd");
 
 /** Runs a command of restic, and passes on each line of its output with all its bytes. */
 export async function eachByteLine(

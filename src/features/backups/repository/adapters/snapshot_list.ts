@@ -6,6 +6,7 @@ import { FleetError } from "@/src/base/errors.ts";
 import { REPAIR } from "../../records/model/damage_words.ts";
 import type { Restic } from "./restic.ts";
 import { unreadSnapshotIn } from "./restic_words.ts";
+import { EXACT } from "./tag_names.ts";
 import { tagArgs } from "./write_tags.ts";
 
 /** The fields of restic's snapshot that fleet uses. */
@@ -24,6 +25,8 @@ interface Listing {
   readonly tags?: readonly string[];
   /** Further arguments of `restic snapshots`. */
   readonly args?: readonly string[];
+  /** Keeps the {@link EXACT} tags, which can be large. */
+  readonly withExactBytes?: boolean;
   readonly signal: AbortSignal;
   readonly onError?: (line: string) => void;
 }
@@ -34,13 +37,14 @@ interface Listing {
  */
 export async function listSnapshots(
   restic: Restic,
-  { tags = [], args = [], ...run }: Listing,
+  { tags = [], args = [], withExactBytes = false, ...run }: Listing,
 ): Promise<Listed[]> {
   const texts = new Map<string, string>();
   const shared = (text: string): string => {
     if (!texts.has(text)) texts.set(text, text);
     return texts.get(text)!;
   };
+  const isKept = (tag: string): boolean => withExactBytes || !tag.startsWith(EXACT);
   const snapshots: Listed[] = [];
   const take = ({ id, time, hostname, tags, original, summary }: Listed): void => {
     const bytes = summary?.total_bytes_processed;
@@ -48,7 +52,7 @@ export async function listSnapshots(
       id,
       time,
       hostname: shared(hostname),
-      tags: tags?.map(shared) ?? [],
+      tags: tags?.filter(isKept).map(shared) ?? [],
       ...(original !== undefined && { original }),
       ...(bytes !== undefined && { summary: { total_bytes_processed: bytes } }),
     });

@@ -62,6 +62,8 @@ export const SLOT = "fleet-slot-";
 export const PARENTS = "fleet-parents-";
 /** Followed by `NAME=JSON` with the size and the creation time of each name. */
 export const CONTENT = "fleet-content-";
+/** Followed by `NUMBER=TEXT` for each piece of the bytes that restic loses; see `exact_bytes.ts`. */
+export const EXACT = "fleet-exact-";
 /** Followed by a digest of the data's mounting, in which alone restic may trust its stamps. */
 export const MOUNTING = "fleet-mounting-";
 /** On a backup that a person has started. Scheduled backups lack it. */

@@ -4,7 +4,9 @@ import { type BytePath, isBelow } from "@/src/features/volumes/disks/adapters/by
 import { literal } from "@/src/features/volumes/disks/adapters/walk.ts";
 import { readSnapshot } from "../../checks/adapters/restorable.ts";
 import { byteArgument } from "../../repository/adapters/byte_arguments.ts";
+import type { ExactBytes } from "../../repository/adapters/exact_bytes.ts";
 import type { Restic } from "../../repository/adapters/restic.ts";
+import { mendBytes } from "./mend_bytes.ts";
 import { type SparseFiles, writeSparseFiles } from "./sparse_files.ts";
 
 /**
@@ -22,12 +24,14 @@ interface Wanted {
   readonly paths: readonly BytePath[];
   /** Those of the whole snapshot. */
   readonly sparseFiles?: SparseFiles;
+  /** Those of the whole snapshot. */
+  readonly exactBytes: ExactBytes;
 }
 
 /** Restores each path, with all below it, to `target` + path. */
 export async function restorePaths(
   restic: Restic,
-  { snapshot, paths, sparseFiles = new Map() }: Wanted,
+  { snapshot, paths, sparseFiles = new Map(), exactBytes }: Wanted,
   target: string,
   signal: AbortSignal,
 ): Promise<void> {
@@ -54,6 +58,8 @@ export async function restorePaths(
   // A later pattern wins, so the inner folders must follow the outer ones.
   const bareFolders = [...folders].sort().flatMap((folder) => [folder, `!${folder}/*`]);
   if (bareFolders.length > 0) await restore(bareFolders);
+
+  await mendBytes(target, exactBytes, signal);
 }
 
 /** Splits patterns into groups that fit one command line. */

@@ -5,6 +5,7 @@
 import { deflateSync, inflateSync } from "node:zlib";
 import { FleetError } from "@/src/base/errors.ts";
 import { maybeJson } from "@/src/base/parse_json.ts";
+import { type ExactBytes, exactBytesOf } from "../../repository/adapters/exact_bytes.ts";
 import { exactPaths, hasLostBytes } from "../../repository/adapters/exact_paths.ts";
 import { entryOf, type Line } from "./listed_entry.ts";
 import { findSparseFiles, type SparseFiles } from "./sparse_files.ts";
@@ -32,6 +33,7 @@ interface HeldEntry extends Entry {
 interface Additions {
   /** The bytes of the unclear paths. */
   readonly exactPaths: readonly string[];
+  readonly exactBytes: ExactBytes;
   readonly sparseFiles: SparseFiles;
 }
 
@@ -59,6 +61,7 @@ function entriesOf(chunk: Chunk): HeldEntry[] {
 class ListingParser {
   readonly unclearPaths: string[] = [];
   largestBytes = 0;
+  tags: Line["tags"];
   readonly #fullChunks: Chunk[] = [];
   /** The entries that are not compressed yet. */
   #pending: HeldEntry[] = [];
@@ -74,7 +77,10 @@ class ListingParser {
   add(text: string): void {
     const line = (maybeJson(text) ?? {}) as Line;
     const { hostname, path, tags } = line;
-    if (hostname !== undefined) this.#parts = partsOf({ hostname, tags });
+    if (hostname !== undefined) {
+      this.#parts = partsOf({ hostname, tags });
+      this.tags = tags;
+    }
     if (path === undefined) return;
     this.#firstPath ??= path;
     if (line.type === "dir" && this.#containsPart(path)) this.#outerFolders.unshift(entryOf(line));
@@ -118,12 +124,14 @@ export class SnapshotListing {
   /** The volumes and folders in the snapshot, each with its path. */
   readonly parts: readonly Part[];
   readonly sparseFiles: SparseFiles;
+  readonly exactBytes: ExactBytes;
   readonly #chunks: readonly Chunk[];
   readonly #exactPaths: readonly string[];
 
-  private constructor(parser: ListingParser, { exactPaths, sparseFiles }: Additions) {
+  private constructor(parser: ListingParser, { exactPaths, exactBytes, sparseFiles }: Additions) {
     this.parts = parser.locatedParts();
     this.sparseFiles = sparseFiles;
+    this.exactBytes = exactBytes;
     this.#chunks = parser.chunks();
     this.#exactPaths = exactPaths;
   }
@@ -137,6 +145,7 @@ export class SnapshotListing {
     if (parser.isEmpty) throw new FleetError("not-found", `the repository has no snapshot ${id}`);
     return new SnapshotListing(parser, {
       exactPaths: await exactPaths(restic, args, parser.unclearPaths, signal),
+      exactBytes: await exactBytesOf(parser.tags),
       sparseFiles: await findSparseFiles(restic, {
         snapshot: id,
         largestBytes: parser.largestBytes,

@@ -56,10 +56,11 @@ export async function snapshotSource(
     },
     async write(sourcePaths, root, signal) {
       const bySnapshot = Map.groupBy(sourcePaths.map(parseSourcePath), (file) => file.snapshot);
-      for (const [snapshot, files] of bySnapshot) {
-        const paths = files.map(({ path }) => path);
-        const { sparseFiles } = listings.get(snapshot)!;
-        await restorePaths(restic, { snapshot, paths, sparseFiles }, `${root}/${snapshot}`, signal);
+      for (const [snapshot, inSnapshot] of bySnapshot) {
+        const paths = inSnapshot.map(({ path }) => path);
+        const { sparseFiles, exactBytes } = listings.get(snapshot)!;
+        const files = { snapshot, paths, sparseFiles, exactBytes };
+        await restorePaths(restic, files, `${root}/${snapshot}`, signal);
       }
     },
     async archive(from, output, signal) {

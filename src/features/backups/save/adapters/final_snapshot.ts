@@ -9,12 +9,18 @@ import type { LivePasses } from "./live_passes.ts";
 import { Patch } from "./patch_snapshot.ts";
 import type { Outcome, Source } from "./restic_backup.ts";
 import { type Backup, type BackupOnNode, namesOf } from "./backup_on_node.ts";
-import { checkNotEmptied, measureData, measureListed } from "./measure_data.ts";
+import { checkNotEmptied, measureData, measureListed, type Measurement } from "./measure_data.ts";
 import { shortResticId } from "../../repository/model/restic_ids.ts";
 import { Snapshots } from "../../repository/adapters/snapshots.ts";
 import { resolve } from "node:path";
+import {
+  type ExactBytes,
+  type ExactEntry,
+  exactTags,
+} from "../../repository/adapters/exact_bytes.ts";
+import { findExactBytes, isStillTrue } from "./find_exact_bytes.ts";
 import type { MissingPart } from "@/src/model/data/volume_backup.ts";
-import { isWithin } from "@/src/features/volumes/disks/adapters/byte_paths.ts";
+import { bytePath, isWithin } from "@/src/features/volumes/disks/adapters/byte_paths.ts";
 
 /** How many unreadable files an error names. */
 const NAMED_FILES = 3;
@@ -86,10 +92,27 @@ export class FinalSnapshot {
   }
 
   async #writeAllFiles(source: Source, signal: AbortSignal): Promise<Outcome> {
-    const { tags } = await measureData(this.#backup, source, signal);
+    const measurement = await measureData(this.#backup, source, signal);
+    const exactBytes = await findExactBytes(source, signal);
+    const { tags } = await this.#withExactTags(measurement, source, exactBytes);
     const writing = this.#onNode.runRestic({ source, tags, parent: this.#options.parent }, signal);
     this.#writes.push(writing);
     return await writing;
+  }
+
+  /** Adds the tags with the bytes that restic loses. The backup goes on if some do not fit. */
+  async #withExactTags(
+    measurement: Measurement,
+    source: Source,
+    exactBytes: ExactBytes,
+  ): Promise<Measurement> {
+    const topLength = bytePath(source.top).length;
+    const inSnapshot = new Map<string, ExactEntry>();
+    for (const [path, entry] of exactBytes) inSnapshot.set(path.slice(topLength), entry);
+    const { tags, isComplete } = await exactTags(inSnapshot);
+    const { stack, name } = this.#backup;
+    if (!isComplete) this.#onNode.node.faults?.note("backup-inexact", stack ?? name);
+    return { ...measurement, tags: [...measurement.tags, ...tags] };
   }
 
   async #saveFrozen(): Promise<Written> {
@@ -139,8 +162,9 @@ export class FinalSnapshot {
       source,
       (take) => patch.audit(signal, take),
     );
+    const tagged = await this.#withExactTags(measurement, source, captured.exactBytes);
     // The patch is not sound if the snapshot on which it builds is gone.
-    const { saved, isSound } = await patch.store(captured, measurement, signal);
+    const { saved, isSound } = await patch.store(captured, tagged, signal);
     const outcome = { saved, unread: [] };
     this.#writes.push(Promise.resolve(outcome));
     if (isSound) return { outcome, source, pauseMs };
@@ -156,7 +180,10 @@ export class FinalSnapshot {
    */
   async #saveAllFiles(source: Source): Promise<Written> {
     const { parent, signal: caller } = this.#options;
-    const { tags, total } = await measureData(this.#backup, source, caller);
+    const measurement = await measureData(this.#backup, source, caller);
+    const sinceMs = Date.now();
+    const earlier = await findExactBytes(source, caller);
+    const { tags, total } = await this.#withExactTags(measurement, source, earlier);
     const stopRestic = new AbortController();
     const gate = await Gate.make(this.#onNode.node.folder);
     try {
@@ -172,12 +199,15 @@ export class FinalSnapshot {
       this.#writes.push(writing);
       // If restic fails early, it never reaches the gate.
       await Promise.race([gate.reached, writing]);
-      const { pauseMs } = await this.#inFreeze((frozen) => {
+      const { result: outcome, pauseMs } = await this.#inFreeze(async (frozen) => {
         reportProgress = boundAdvanced();
         frozen.addEventListener("abort", () => stopRestic.abort(frozen.reason), { once: true });
-        return Promise.all([gate.open(), writing]);
+        const areTagsTrue = await isStillTrue(source, { earlier, sinceMs }, frozen);
+        // The tags of a waiting restic cannot change, so outdated ones need a new run.
+        if (!areTagsTrue) stopRestic.abort();
+        await Promise.all([gate.open(), writing.catch(() => {})]);
+        return await (areTagsTrue ? writing : this.#writeAllFiles(source, frozen));
       });
-      const outcome = await writing;
       checkNotEmptied(total, outcome);
       return { outcome, source, pauseMs };
     } catch (error) {

@@ -25,6 +25,8 @@ import type { Key } from "../../repository/adapters/restic_format.ts";
 import { ScratchRepository, unusable } from "./scratch_repository.ts";
 import type { Changes, Watch } from "@/src/features/volumes/freeze/adapters/change_watch.ts";
 import type { Entry } from "@/src/features/volumes/disks/adapters/walk.ts";
+import type { ExactBytes } from "../../repository/adapters/exact_bytes.ts";
+import { findExactBytes, updateExactBytes } from "./find_exact_bytes.ts";
 import type { Measurement } from "./measure_data.ts";
 import { blobsOfLargeFiles, type LiveTrees, mergeTrees } from "./patch_trees.ts";
 
@@ -70,6 +72,8 @@ interface ResticSnapshot {
 /** The snapshot of the changed paths in the scratch repository. */
 export interface Captured extends Outcome {
   readonly changes: Changes;
+  /** Those of all the data, at the moment of the capture. */
+  readonly exactBytes: ExactBytes;
 }
 
 export class Patch implements AsyncDisposable {
@@ -81,6 +85,8 @@ export class Patch implements AsyncDisposable {
   readonly #local: Restic;
   /** The folder in restic's cache that has the real repository's packs of trees. */
   readonly #cachedPacks: string;
+  /** Read while the tasks ran. The watch knows which entries have changed since. */
+  #earlierBytes: ExactBytes = new Map();
 
   private constructor(
     options: PatchOptions,
@@ -119,6 +125,7 @@ export class Patch implements AsyncDisposable {
       // The scratch repository gets the live snapshot's trees from restic's cache. It also lists
       // the large files' old blobs as present, without having them.
       await scratch.borrowPacks(patch.#cachedPacks);
+      patch.#earlierBytes = await findExactBytes(options.source, signal);
       const changes = await patch.#changes(signal);
       const findBlobs = () => blobsOfLargeFiles(patch.#liveTrees(), changes);
       await scratch.assumeBlobs(await patch.#withAllTrees(findBlobs, signal));
@@ -172,7 +179,8 @@ export class Patch implements AsyncDisposable {
       (signal) => resticBackup(this.#local, source, { args, signal }),
       caller,
     );
-    return { changes, ...outcome };
+    const exactBytes = await updateExactBytes(this.#earlierBytes, changes, caller);
+    return { changes, exactBytes, ...outcome };
   }
 
   async #whileDiskHasRoom<T>(

@@ -151,6 +151,17 @@ export class OpenFolder extends OpenEntry {
     libc.lsetxattr(path, cText(SELINUX_LABEL), cText(label), BigInt(label.length), 0);
   }
 
+  setAttribute(name: BytePath, attribute: BytePath, value: BytePath): void {
+    const path = cText(`${this.handle}/${name}`);
+    const result = libc.lsetxattr(path, cText(attribute), cText(value), BigInt(value.length), 0);
+    this.check(result, { name, allowed: UNSUPPORTED });
+  }
+
+  removeAttribute(name: BytePath, attribute: BytePath): void {
+    const result = libc.lremovexattr(cText(`${this.handle}/${name}`), cText(attribute));
+    this.check(result, { name, allowed: [ERRNO.ENODATA, ...UNSUPPORTED] });
+  }
+
   // Renaming and removing.
 
   /** Renames an entry over the one in `to`. Returns false if `to` is on another mount. */

@@ -27,6 +27,8 @@ interface WalkOptions {
   readonly maxDepth?: number;
   /** Tests of find that an entry must pass. */
   readonly only?: readonly string[];
+  /** Runs after each batch of entries, also after the last. The walk waits for it. */
+  readonly afterBatch?: () => Promise<void>;
   readonly signal: AbortSignal;
 }
 
@@ -40,7 +42,7 @@ export const IS_WORK: readonly string[] = ["-name", ".*", "(", "-false"]
  */
 export async function walk(
   paths: readonly BytePath[],
-  { maxDepth, only = [], signal }: WalkOptions,
+  { maxDepth, only = [], afterBatch, signal }: WalkOptions,
   onEntry: (entry: Entry) => void,
 ): Promise<boolean> {
   // A line has the type, device and inode, ctime, size, blocks of 512 bytes, hard links and path.
@@ -53,7 +55,7 @@ export async function walk(
     : [pruned];
   let isComplete = true;
   for (const expression of runs) {
-    const errorCount = await find(paths, expression, signal, (line) => {
+    const onLine = (line: string): void => {
       const [type = "", id = "", ctime = "", size, blocks, names] = line.split(" ", 6);
       onEntry({
         // The path is absolute, and no field before it has a slash.
@@ -65,7 +67,8 @@ export async function walk(
         diskBytes: 512 * Number(blocks),
         names: type === "d" ? 1 : Number(names),
       });
-    });
+    };
+    const errorCount = await find(paths, expression, signal, onLine, afterBatch);
     isComplete &&= errorCount === 0;
   }
   return isComplete;
@@ -84,6 +87,7 @@ export async function find(
   expression: readonly string[],
   signal: AbortSignal,
   onLine: (line: string) => void,
+  afterBatch?: () => Promise<void>,
 ): Promise<number> {
   signal.throwIfAborted();
   if (paths.length === 0) return 0;
@@ -101,7 +105,7 @@ export async function find(
   let errorCount = 0;
   const [{ code }] = await Promise.all([
     child.status,
-    eachLine(child.stdout, "\0", signal, onLine),
+    eachLine(child.stdout, "\0", signal, onLine, afterBatch),
     eachLine(child.stderr, "\n", signal, (line) => {
       if (!IS_GONE.test(line)) errorCount++;
     }),
@@ -117,6 +121,7 @@ function eachLine(
   ending: string,
   signal: AbortSignal,
   onLine: (line: string) => void,
+  afterBatch?: () => Promise<void>,
 ): Promise<void> {
   let rest = Buffer.alloc(0);
   const write = (chunk: Uint8Array) => {
@@ -130,6 +135,7 @@ function eachLine(
       end = text.indexOf(ending, start);
     }
     rest = bytes.subarray(start);
+    return afterBatch?.();
   };
   return stream.pipeTo(new WritableStream({ write }), { signal });
 }
