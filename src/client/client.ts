@@ -9,6 +9,8 @@ import { header } from "../base/http/head.ts";
 import { type HttpRequest, requestOverSocket } from "./socket_request.ts";
 import { WHOLE_ANSWER_HEADER } from "../model/whole_answer.ts";
 import { RANGES_HEADER } from "../model/ports/port_ranges.ts";
+import { DASHBOARD_HEADER } from "../model/cluster/dashboard.ts";
+import { dashboardPortError, handshakeError } from "./wrong_port.ts";
 
 export const DEFAULT_SOCKET = "/run/fleet/fleet.sock";
 export const DEFAULT_HOST = `unix://${DEFAULT_SOCKET}`;
@@ -164,7 +166,9 @@ export function connect(
     if (response.headers.get(STALE_HEADER) === "true") onStale();
     if (response.ok) return response;
     const managers = response.headers.get(MANAGERS_HEADER);
-    throw refusal(method, path, { status: response.status, text: await response.text(), managers });
+    const text = await response.text();
+    if (response.headers.has(DASHBOARD_HEADER)) throw dashboardPortError(shown);
+    throw refusal(method, path, { status: response.status, text, managers });
   }
 
   async function stream(method: string, path: string, options: RequestOptions = {}) {
@@ -353,8 +357,10 @@ function causeText(error: unknown): string {
  * write. If the connection broke during a write, the message warns that the write may have been
  * applied.
  */
-function connectError(host: string, error: unknown, changes = false): ConnectError {
+function connectError(host: string, error: unknown, changes = false): FleetError {
   const cause = causeText(error).replaceAll(FETCH_PREFIXES, "");
+  const wrongPort = handshakeError(host, cause);
+  if (wrongPort) return wrongPort;
   if (isPermission(error)) {
     return new ConnectError(
       `permission denied on ${host}: run as root, or join the group that owns the socket`,

@@ -1,4 +1,5 @@
 import { FleetError, messageOf } from "../base/errors.ts";
+import { usualPortError } from "./wrong_port.ts";
 
 /**
  * Credentials for an agent on TCP: a client certificate with its key, or a token. `ca` is the CA
@@ -34,11 +35,11 @@ export async function clientTls(
   certPath?: string,
   token = env.variable("FLEET_TOKEN"),
 ): Promise<(() => ClientTls) | undefined> {
-  if (!/^(tcp|https):/.test(host ?? "")) return undefined;
+  if (host === undefined || !/^(tcp|https):/.test(host)) return undefined;
   const folder = certPath || env.variable("FLEET_CERT_PATH") || env.variable("DOCKER_CERT_PATH");
   if (!folder && token) return () => ({ token });
   if (!folder) {
-    throw new FleetError(
+    throw usualPortError(host) ?? new FleetError(
       "invalid",
       `${host} needs TLS: set FLEET_CERT_PATH to a folder with ca.pem, cert.pem and key.pem, or FLEET_TOKEN to a token`,
     );

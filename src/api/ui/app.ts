@@ -1,5 +1,6 @@
 import { type Context, Hono } from "hono";
 import { FleetError, messageOf } from "../../base/errors.ts";
+import { DASHBOARD_HEADER } from "../../model/cluster/dashboard.ts";
 import { asActor } from "../backend_wrappers.ts";
 import type { Backend } from "../backend.ts";
 import { errorResponse } from "../error_status.ts";
@@ -72,7 +73,7 @@ function guardedApp(backend: Backend, newNonce: () => string): Hono<Variables> {
     }
     return errorResponse(error);
   });
-  app.notFound((c) => c.json({ message: "page not found" }, 404));
+  app.notFound((c) => c.json({ message: "page not found" }, 404, { [DASHBOARD_HEADER]: "true" }));
   app.use(async (c, next) => {
     const nonce = newNonce();
     c.set("nonce" as never, nonce as never);

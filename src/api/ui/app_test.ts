@@ -5,6 +5,7 @@ import { fakePasswords, noSignOn } from "@/tests/support/fake_access.ts";
 import { FakeCluster } from "@/tests/support/fake_cluster.ts";
 import { ManualClock } from "@/tests/support/manual_clock.ts";
 import { WHOLE_ANSWER_HEADER } from "../../model/whole_answer.ts";
+import { DASHBOARD_HEADER } from "../../model/cluster/dashboard.ts";
 import { createUi } from "./app.ts";
 import { MAX_STREAMS } from "./event_stream.ts";
 import { LINK_LIFE_MS, SESSION_LIFE_MS, type UiRole, UiSessions } from "./sessions.ts";
@@ -527,5 +528,13 @@ Deno.test("a download's ticket works once, briefly, and only with its session an
   const refused = await ticket(reader);
   await status(refused, reader.cookie);
   assert.equal(await result(refused, reader), 403);
+  close();
+});
+
+Deno.test("a client of the API learns that it has reached the dashboard", async () => {
+  const { fetch, close } = setUp();
+  for (const method of ["GET", "POST"]) {
+    assert.ok((await fetch("/fleet/stacks", { method })).headers.has(DASHBOARD_HEADER));
+  }
   close();
 });

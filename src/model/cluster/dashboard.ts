@@ -8,6 +8,9 @@ import { clusterOf, type View } from "../view.ts";
 
 export const DASHBOARD_PORT = 2380;
 
+/** Marks the dashboard's answer to an unknown path, so that the command line notices its wrong port. */
+export const DASHBOARD_HEADER = "fleet-dashboard";
+
 /** The dashboard's name as a service and as a task in the proxy. It has the form of an id. */
 export const DASHBOARD_ID = "dashboard".padEnd(25, "0");
 
