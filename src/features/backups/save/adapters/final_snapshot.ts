@@ -202,12 +202,16 @@ export class FinalSnapshot {
       const { result: outcome, pauseMs } = await this.#inFreeze(async (frozen) => {
         reportProgress = boundAdvanced();
         frozen.addEventListener("abort", () => stopRestic.abort(frozen.reason), { once: true });
-        const areTagsTrue = await isStillTrue(source, { earlier, sinceMs }, frozen);
+        if (await isStillTrue(source, { earlier, sinceMs }, frozen)) {
+          await gate.open();
+          return await writing;
+        }
         // The tags of a waiting restic cannot change, so outdated ones need a new run.
-        if (!areTagsTrue) stopRestic.abort();
-        await Promise.all([gate.open(), writing.catch(() => {})]);
-        return await (areTagsTrue ? writing : this.#writeAllFiles(source, frozen));
+        stopRestic.abort();
+        return await this.#writeAllFiles(source, frozen);
       });
+      // A stopped restic can take seconds to end, which must not lengthen the pause.
+      await Promise.allSettled([gate.open(), writing]);
       checkNotEmptied(total, outcome);
       return { outcome, source, pauseMs };
     } catch (error) {
