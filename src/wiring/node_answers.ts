@@ -26,7 +26,7 @@ import { containerUses, diskUses } from "../adapters/health/disk_use.ts";
 import type { DayRecorder } from "../adapters/health/day_recorder.ts";
 import { UsageMeter } from "../adapters/health/usage_meter.ts";
 import { realClock } from "../adapters/host/real_clock.ts";
-import { areEngineRulesGone } from "../adapters/network/engine_firewall.ts";
+import { areEngineChainsGone, areEngineRulesGone } from "../adapters/network/engine_firewall.ts";
 import { rulesOfPorts } from "../adapters/network/machine_firewall.ts";
 import { areNamesBlocked } from "../adapters/health/names.ts";
 import { isSetIdForbidden } from "../adapters/host/set_id_bits.ts";
@@ -179,6 +179,7 @@ export function kernelCalls(parts: Parts): NodeCalls {
     "firewall": (asked, { signal }) =>
       rulesOfPorts(engine, { ...asked, mesh: networks()?.mesh ?? "nftables" }, signal),
     "port-users": async ({ ports }) => Object.fromEntries(await portUsers(ports)),
+    "lacks-engine-chains": (_, { signal }) => areEngineChainsGone(signal),
     "saved-logs": ({ name }) => parts.savedLogs.list(name),
     "saved-log": async ({ task }) => ReadableStream.from([await parts.savedLogs.read(task)]),
   });

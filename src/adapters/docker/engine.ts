@@ -7,6 +7,7 @@ import { StartError } from "../../core/task/controller.ts";
 import type { Fault } from "../../model/tasks/task.ts";
 import { maybeJson } from "../../base/parse_json.ts";
 import { Activation } from "./activation.ts";
+import { ENGINE_RULES, lostChainsText } from "../../model/networks/network_problem.ts";
 
 /**
  * The oldest supported API version, that of Engine 20.10. Older engines lack calls that fleet
@@ -35,12 +36,23 @@ const MAX_CAUSES = 5;
  */
 const MAX_LINE = 16 * 1024 * 1024;
 
-/** An error response of the engine, with the engine's own message. */
+/** An error response of the engine, with the engine's own message unless that hides the cause. */
 export class EngineError extends StartError {
   override readonly name = "EngineError";
   constructor(readonly status: number, message: string) {
-    super(message, engineFault(message));
+    super(withLostChains(message), engineFault(message));
   }
+}
+
+/** The words of iptables for a rule that needs a missing chain of the engine. */
+const LOST_CHAIN =
+  /iptables failed: .{0,200} DOCKER\b.{0,300}(No chain\/target\/match by that name|Chain '[\w-]+' does not exist)/;
+
+/** Replaces the engine's long error about a missing chain with its cause and its cure. */
+function withLostChains(message: string): string {
+  const words = LOST_CHAIN.exec(message)?.[1];
+  if (words === undefined) return message;
+  return `${lostChainsText("this node")}: run ${ENGINE_RULES.cure} there (iptables: ${words})`;
 }
 
 /** The engine's words for a taken port, a full disk and a missing device. */
@@ -52,7 +64,7 @@ export function engineFault(message: string): Fault | undefined {
   const Path = /bind source path does not exist: (\/.*)/.exec(message)?.[1]?.trim();
   if (Path !== undefined) return { Path };
   if (message.includes("No such image")) return { Pull: true };
-  return OF_NODE_ONLY.test(message) ? { NodeOnly: true } : undefined;
+  return OF_NODE_ONLY.test(message) || LOST_CHAIN.test(message) ? { NodeOnly: true } : undefined;
 }
 
 /** Whether a call failed because the engine's disk is full. */

@@ -35,3 +35,21 @@ Deno.test("a failed pull says whether another node may do better", async () => {
   assert.deepEqual(await pull("never"), { Pull: true, NodeOnly: true });
   assert.deepEqual(await pull("other", "no space left on device"), { Pull: true, NodeOnly: true });
 });
+
+Deno.test("a start that fails after a flush of the firewall names that cause and its cure", () => {
+  const failures = [
+    "-t nat -I DOCKER -i fl-4097 -j RETURN: iptables: No chain/target/match by that name.\n",
+    "-t filter -A DOCKER-FORWARD -i fl-4097 -j ACCEPT: iptables: No chain/target/match by that name.",
+    "-I FORWARD -o fl-4097 -j DOCKER: iptables v1.8.9 (nf_tables): Chain 'DOCKER' does not exist",
+  ];
+  for (const failure of failures) {
+    const said =
+      `Failed to Setup IP tables: (iptables failed: iptables --wait ${failure} (exit status 1))`;
+    const { message, fault } = new EngineError(500, said);
+    assert.match(message, /^the Docker Engine on this node has lost .* systemctl restart docker/);
+    assert.deepEqual(fault, { NodeOnly: true });
+  }
+  const withoutModule =
+    "iptables failed: iptables -t raw -A PREROUTING -j DROP: No chain/target/match by that name.";
+  assert.equal(new EngineError(500, withoutModule).message, withoutModule);
+});

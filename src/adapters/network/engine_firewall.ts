@@ -65,6 +65,16 @@ export async function areEngineRulesGone(engine: EngineApi, signal: AbortSignal)
   }
 }
 
+/**
+ * Whether the engine lacks a chain that it creates only at its own start; false if that cannot be
+ * found out. `iptables -F` leaves the chains, and containers still start after it.
+ */
+export async function areEngineChainsGone(signal: AbortSignal): Promise<boolean> {
+  if (configuredFirewall() !== "iptables") return false;
+  const tables = await Promise.all([listed("filter", signal), listed("nat", signal)]);
+  return tables.some((lines) => lines !== undefined && !lines.includes("-N DOCKER"));
+}
+
 /** @throws FleetError when iptables rejects a rule */
 export async function repairForwarding(
   { repairs = [] }: EngineFirewall,

@@ -154,6 +154,8 @@ export const KERNEL_CALLS = callTable({
     args: obj({ ports: list(AskedPort) }),
     answer: map(str),
   },
+  /** Whether a flush of the firewall has deleted the engine's iptables chains. */
+  "lacks-engine-chains": { timeoutMs: 5_000, args: noArgs, answer: bool },
 });
 
 /** The calls about the dashboard that managers serve after `fleet ui enable`. */

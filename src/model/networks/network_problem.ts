@@ -37,6 +37,10 @@ export const ENGINE_RULES = {
   cure: "systemctl restart docker",
 } as const;
 
+/** The cause of failed starts after a flush that has deleted the engine's chains with its rules. */
+export const lostChainsText = (node: string): string =>
+  `the Docker Engine on ${node} has lost its firewall chains (as after nft flush ruleset)`;
+
 /** Whether a program is systemd-resolved. The kernel cuts its name to 15 characters. */
 export const isResolved = (program: string): boolean => program.startsWith("systemd-resolve");
 

@@ -278,6 +278,21 @@ Deno.test("a restore finds its port taken before it stops the app", async () => 
   assert((await world.run()).includes("shop_front"));
 });
 
+Deno.test("a restore stops no app whose engine has lost its firewall chains", async () => {
+  using world = await shopWithJobs();
+  await world.ask(`${SHOP}/backup`, {});
+  world.answers.set("lacks-engine-chains", () => true);
+  await world.ask(`${SHOP}/restore`, {});
+  assert.deepEqual(await world.run(), []);
+  assert.match(
+    world.state().LastRestore!.Problem!,
+    /Engine on h\d has lost its firewall chains.*nothing was stopped.*systemctl restart docker/,
+  );
+  world.answers.set("lacks-engine-chains", () => false);
+  await world.ask(`${SHOP}/restore`, {});
+  assert((await world.run()).includes("shop_web"));
+});
+
 Deno.test("a restore asks no node for an earlier build, which it gets only with a task", async () => {
   using world = await shopWithJobs();
   for (const digit of "12") {

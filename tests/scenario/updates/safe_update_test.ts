@@ -492,3 +492,31 @@ Deno.test("the way back restores a host port that two stacks had before the upda
   await world.deploy(shopFile(), { Safe: true });
   assert.equal(await world.ended(), "undone");
 });
+
+Deno.test("an update stops no app whose engine has lost its firewall chains", async () => {
+  using world = await withShop();
+  world.lacksChains = true;
+  await update(world, 2);
+  assert.equal(await world.ended(), "unchanged");
+  assert.match(world.state()!.Last!.Failure!.Reason, /firewall chains.*systemctl restart docker/);
+  assert.deepEqual(world.seen.filter((what) => what.endsWith("stops")), []);
+  isWhole(world, 1);
+});
+
+Deno.test("without the engine's chains, only a restart that needs none begins", async () => {
+  using world = await withShop();
+  const idOf = (name: string): string => world.store.byName("service", name)!.ID;
+  const restart = (name: string) =>
+    world.ask("/fleet/operations", { Kind: "restart", Services: [{ ID: idOf(name) }] });
+  world.write((tx) => {
+    for (const task of [...tx.tasksOfService(idOf("shop_app"))]) {
+      tx.update("task", {
+        ...task,
+        Publishing: { Ports: [{ TargetPort: 80, PublishedPort: 80 }] },
+      });
+    }
+  });
+  world.lacksChains = true;
+  await assert.rejects(restart("shop_app"), /firewall chains.*systemctl restart docker/);
+  await restart("shop_db");
+});

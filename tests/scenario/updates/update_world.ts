@@ -66,7 +66,7 @@ async function updateWorld() {
           const body = Response.json({ Mounts: [] }).body!;
           return answerConnection({ status: 200, contentType: "application/json", body });
         }
-        if (!/^(data-replace|checkpoint-room)/.test(path)) {
+        if (!/^(data-replace|checkpoint-room|lacks-engine-chains)/.test(path)) {
           throw new FleetError("unavailable", "no answer");
         }
         return answerConnection(resultLines(async () => answer(path)));
@@ -132,6 +132,7 @@ async function updateWorld() {
     const [call = "", text] = path.split("?");
     const query = new URLSearchParams(text);
     const what = query.get("step") ?? call;
+    if (call === "lacks-engine-chains") return world.lacksChains;
     if (call === "data-mounts") return world.before(call) ?? null;
     if (call === "checkpoint-room") return world.before(call) ?? null;
     if (call === "data-untouched") return world.before(call) ?? world.disk.isUntouched(query);
@@ -174,6 +175,8 @@ async function updateWorld() {
     disk: new FakeDisk(),
     leaderCalls: new LeaderCalls(),
     pushed: 1,
+    /** Whether a flush of the firewall has deleted the engine's chains. */
+    lacksChains: false,
     /** The node's answer about a container. It may throw. Version 5 never listens. */
     portsOf: (task: Task): unknown => ({
       Listening: task.Spec.ContainerSpec!.Image!.startsWith("app") && versionOf(task) !== 5

@@ -304,6 +304,21 @@ Deno.test("stopped tasks wait for as long as their backup advances, and a long p
   assert.match(problem!.Sentence, /paused the app for 15 minutes/);
 });
 
+Deno.test("a backup stops no task whose engine has lost its firewall chains", async () => {
+  const { lead, answer, begin, write, volume } = world();
+  write((tx) => {
+    const Labels = { "io.fleet.backup.stop": "true" };
+    tx.create("service", { ID: "s", Spec: { Name: "web", Labels } } as unknown as Service);
+    const container = { Mounts: [{ Type: "volume" as const, Source: "a", Target: "/data" }] };
+    const task = makeTask("t", { Status: { State: "running" }, ServiceID: "s", container });
+    tx.create("task", { ...task, NetworksAttachments: [{ NetworkID: "n", Name: "back" }] });
+  });
+  lead();
+  await begin("a");
+  await answer("lacks-engine-chains", true);
+  assert.match(volume("a").LastBackup!.Problem!, /firewall chains.*nothing was stopped/);
+});
+
 Deno.test("the pause of a job counts from the stop of the tasks, also after a change of leader", async () => {
   const { lead, answer, begin, volume, job, write, asked, call, clock } = world();
   const changeLeader = async (stop: () => void) => {

@@ -84,6 +84,7 @@ const ANSWERS: Readonly<Record<string, (request: Request) => unknown>> = {
   }),
   "data-stranger": () => ({}),
   "port-users": () => ({}),
+  "lacks-engine-chains": () => false,
   "kept-trees": () => ({ Trees: [] }),
   "volume-sizes": () => ({}),
   "volume-image": nothing,

@@ -23,6 +23,11 @@ import { followDisk } from "../../repository/follow_disk.leader.ts";
 import { restoreShares } from "../core/restore_shares.ts";
 import { bringImages, recordToRestore } from "./saved_stack.ts";
 import { prepareServices } from "./start_services.ts";
+import { checkCanStartAgain } from "@/src/model/nodes/engine_chains.ts";
+import { usersOn } from "@/src/core/data/location/node_tasks.ts";
+import { servicesOf } from "@/src/features/volumes/inventory/core/stack_data.ts";
+import type { Task } from "@/src/model/tasks/task.ts";
+import type { View } from "@/src/model/view.ts";
 
 /** What one leader remembers between its attempts. */
 interface Restore extends StepContext {
@@ -59,6 +64,7 @@ async function planRestore(run: Restore): Promise<void> {
   const usesRepository = job.Backup !== undefined || job.Parts.some(({ Snapshot }) => Snapshot);
   if (usesRepository) await followDisk(run.work, job.Parts[0]?.NodeID, run.signal);
   await clearReplacingIfUntouched(run);
+  if (!isStaged(job)) await checkCanStartAgain(run, tasksToStop(run.store, job));
   if (isOfStack(job)) {
     run.record ??= await recordToRestore(run, job);
     if (!isStaged(job)) {
@@ -70,6 +76,13 @@ async function planRestore(run: Restore): Promise<void> {
   // Each attempt builds the requests anew, because a person can mend the repository's address.
   const parts = job.Parts.map((part) => ({ Time: job.Aside, ...part }));
   run.shares = restoreShares(run.store, parts, job, job.Stack);
+}
+
+function tasksToStop(view: View, { Stack, Parts }: DataJob): Task[] {
+  if (Stack === undefined) {
+    return Parts.flatMap(({ Name, NodeID }) => usersOn(view, [Name], NodeID));
+  }
+  return servicesOf(view, Stack).flatMap(({ ID }) => [...view.tasksOfService(ID)]);
 }
 
 const isStaged = (job: DataJob): boolean => job.Bytes !== undefined;

@@ -27,6 +27,8 @@ import { isReady } from "@/src/core/data/location/reach.ts";
 import { partsOf } from "@/src/features/volumes/inventory/core/cover.ts";
 import { noteFailure } from "@/src/features/volumes/jobs/volume_work.leader.ts";
 import { BACKUP_CALLS } from "../../repository/model/backup_calls.ts";
+import { checkCanStartAgain } from "@/src/model/nodes/engine_chains.ts";
+import { usersOn } from "@/src/core/data/location/node_tasks.ts";
 
 export const backupJob: JobKind<StepContext, StepContext> = {
   // The keep rules need the repository for themselves.
@@ -44,12 +46,18 @@ async function planBackup(run: StepContext): Promise<PartsBackup> {
   await followDisk(run.work, stored.Parts[0]?.NodeID, run.signal);
   const job = { ...stored, Parts: await presentParts(run, stored) };
   if (isOfStack(job)) await noteBlanks(run, job.Stack);
+  const stopped = dataAmong(job, job.Parts).filter((part) => stopsTasksOf(run.store, job, part));
+  const wasStopped = job.Phase === "stop";
+  if (!wasStopped) {
+    const tasks = stopped.flatMap(({ Name, NodeID }) => usersOn(run.store, [Name], NodeID));
+    await checkCanStartAgain(run, tasks);
+  }
   return {
     job,
     parts: job.Parts,
     missing: job.Missing ?? [],
-    stopped: dataAmong(job, job.Parts).filter((part) => stopsTasksOf(run.store, job, part)),
-    wasStopped: job.Phase === "stop",
+    stopped,
+    wasStopped,
   };
 }
 

@@ -23,6 +23,7 @@ import {
 import { observeOldVersion } from "../../trial/leader/old_version.ts";
 import { ENGINE_IMAGE_CALLS } from "@/src/features/stacks/images/model/engine_image_calls.ts";
 import { DATA_CALLS } from "@/src/features/volumes/jobs/data_calls.model.ts";
+import { checkCanStartAgain } from "@/src/model/nodes/engine_chains.ts";
 
 const PULL_MS = 30 * 60_000;
 const CHECK_MS = 60_000;
@@ -34,7 +35,7 @@ const CHECK_MS = 60_000;
 export async function prepare(run: Run): Promise<OldVersion> {
   const { job, store, stack } = run;
   const specs = comingSpecs(job);
-  await checkMounts(run, specs);
+  await checkCanStart(run, specs);
   if (!isRollback(job)) {
     for (const service of servicesOf(store, stack)) await ensureOldImage(run, service);
   }
@@ -46,8 +47,16 @@ export async function prepare(run: Run): Promise<OldVersion> {
     await onCheckpoints(run, "copy");
   }
   // The copy can have taken hours.
-  await checkMounts(run, specs);
+  await checkCanStart(run, specs);
   return isRollback(job) ? { Probes: [] } : await observeOldVersion(run);
+}
+
+/** @throws FleetError if a node could start neither the new version nor the old one */
+async function checkCanStart(run: Run, specs: readonly ServiceSpec[]): Promise<void> {
+  const { store, stack } = run;
+  const tasks = servicesOf(store, stack).flatMap((service) => liveTasks(store, service));
+  await checkCanStartAgain(run, tasks);
+  await checkMounts(run, specs);
 }
 
 /**

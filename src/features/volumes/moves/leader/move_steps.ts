@@ -38,6 +38,7 @@ import { checkStillData } from "../core/move_checks.ts";
 import { checkNoOtherApp, stayingWithProject } from "../../inventory/core/inner_folders.ts";
 import { stackLookups } from "../../jobs/stack_lookups.model.ts";
 import { jobOfSource, moveFrom, type MoveJob } from "../move_job.model.ts";
+import { checkEngineChains, needsChainsAfterStop } from "@/src/model/nodes/engine_chains.ts";
 
 /**
  * Maximum number of copy passes while the tasks are still running. No further pass follows one that
@@ -132,7 +133,7 @@ async function prepareMove(running: RunningMove): Promise<void> {
   }
   await refuseStrangerOnTarget(running);
   await refuseInnerOwners(running);
-  await refuseTakenPort(running);
+  await refuseUnfitTarget(running);
   await checkHostPaths(running, move, names);
   await pullImagesOnTarget(running, move, names);
   // The target may have the project's folder, where a person can have edited a file that the move
@@ -213,7 +214,7 @@ async function refuseInnerOwners({ work, move, names, signal }: RunningMove): Pr
 }
 
 /** Otherwise the data would move to a node on which its app cannot start. */
-async function refuseTakenPort({ work, move, names, signal }: RunningMove): Promise<void> {
+async function refuseUnfitTarget({ work, move, names, signal }: RunningMove): Promise<void> {
   const { store } = work.options;
   const ofProject = servicesOfProject(store, move.Stack ?? "")
     .flatMap(({ ID }) => [...store.tasksOfService(ID)])
@@ -224,6 +225,10 @@ async function refuseTakenPort({ work, move, names, signal }: RunningMove): Prom
   ];
   const problem = await findTakenPort(work.options, { nodeId: move.To, tasks }, signal);
   if (problem) throw new FleetError("conflict", `${problem}: stop it, or publish another port`);
+  const target = store.get("node", move.To);
+  if (target && tasks.some(needsChainsAfterStop)) {
+    await checkEngineChains(work.options, [target], signal);
+  }
 }
 
 /**

@@ -392,6 +392,26 @@ Deno.test("a move fails before any copy if a program on the target has a task's 
   assert.equal(await problemWith("fleet itself"), undefined);
 });
 
+Deno.test("a move fails before any copy if the target's engine has lost its chains", async () => {
+  const asked: string[] = [];
+  const { clock, lead, volume, beginMove, store } = world((_, what) => {
+    asked.push(what);
+    return Promise.resolve(what === "lacks-engine-chains" ? true : undefined);
+  });
+  const running = task("running", {}, {
+    NodeID: "node1",
+    Spec: { ContainerSpec: { Mounts: [{ Type: "volume", Source: "data", Target: "/data" }] } },
+    NetworksAttachments: [{ NetworkID: "n", Name: "back" }],
+  });
+  storeWith({ task: [running] }, store);
+  const stop = lead();
+  await beginMove("node2");
+  await clock.advance(1_000);
+  stop();
+  assert.match(volume()?.LastMove?.Problem ?? "", /Engine on node2 has lost its firewall chains/);
+  assert(!asked.includes("data-offer"));
+});
+
 const IN_THE_WAY = "node2 has files in volume data that may exist nowhere else: take them away, " +
   "or set them aside with fleet volume move data node2";
 
