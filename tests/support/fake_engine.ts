@@ -167,7 +167,9 @@ export class FakeEngine implements EngineApi {
     }],
     [/^GET \/networks\/bridge$/, () => Response.json({ Created: this.#began.toISOString() })],
     [/^POST \/networks\/([^/]+)\/disconnect$/, ([network], _, { body }) => {
-      delete this.#find((body as { Container: string }).Container).networks[network!];
+      const container = this.#find((body as { Container: string }).Container);
+      delete container.networks[network!];
+      if (container.running) this.#emitDisconnect(container, network!);
       return new Response();
     }],
     [/^POST \/networks\/([^/]+)\/connect$/, ([network], _, { body }) => {
@@ -316,6 +318,17 @@ export class FakeEngine implements EngineApi {
       const { event, label = [] } = this.#filters.get(stream) ?? {};
       if (event && !event.includes(action.split(":")[0]!)) continue;
       if (hasLabels(container, label)) stream.enqueue(new TextEncoder().encode(`${line}\n`));
+    }
+  }
+
+  /** A network's event has none of the container's labels. */
+  #emitDisconnect({ id }: FakeContainer, name: string): void {
+    const Actor = { ID: name, Attributes: { container: id, name } };
+    const line = JSON.stringify({ Type: "network", Action: "disconnect", Actor });
+    for (const stream of this.#streams) {
+      const { event, label } = this.#filters.get(stream) ?? {};
+      if (label || !event?.includes("disconnect")) continue;
+      stream.enqueue(new TextEncoder().encode(`${line}\n`));
     }
   }
 

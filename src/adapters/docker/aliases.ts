@@ -71,6 +71,11 @@ export class Aliases {
     }
   }
 
+  /** Resolves when the change of the task's aliases that has begun is over. */
+  async settled(taskId: string): Promise<void> {
+    await Promise.allSettled([this.#checked.get(taskId)?.done]);
+  }
+
   #check(task: Task, startingId?: string): Promise<void> | undefined {
     if (!followsCompose(task.ServiceAnnotations?.Labels) || joinsNetwork(task)) return;
     const last = this.#checked.get(task.ID);

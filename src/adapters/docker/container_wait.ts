@@ -14,6 +14,7 @@ import { hasEnded, healthOf, type Inspection } from "./inspection.ts";
 import { hasRefusedStart } from "./start_bar.ts";
 import type { TaskContainer } from "./task_container.ts";
 import { holdsStops } from "../../model/containers/engine_stop.ts";
+import { lostNetworks, regainNetworks } from "./lost_networks.ts";
 
 const FACTS_TIMEOUT_MS = 10_000;
 /**
@@ -78,7 +79,15 @@ export class ContainerWait {
     let sick: string | undefined;
     let checks = new AbortController();
     using _ = { [Symbol.dispose]: () => checks.abort() };
-    await this.#container.until(signal, async (now) => {
+    await this.#container.until(signal, async (found) => {
+      let now = found;
+      if (now && lostNetworks(this.#container.task, now).length > 0) {
+        sick = await regainNetworks(this.#container, signal);
+        // The engine can have chosen other ports.
+        this.#container.forgetInspection();
+        now = await this.#container.inspect(signal);
+        told = undefined;
+      }
       last = now;
       if (!now || hasEnded(now)) return true;
       const isUnchecked = now.State.Pid !== (this.#container.checkedPid ??= now.State.Pid);
@@ -92,10 +101,8 @@ export class ContainerWait {
         if (facts.health?.state === "starting") this.#maybeCheckEarly(now, checks.signal, runs);
       }
       told = news;
-      if (
-        keepsUnhealthy(this.#container.task.Spec.ContainerSpec) || healthOf(now) !== "unhealthy"
-      ) return false;
-      sick = unhealthySentence(now);
+      sick ??= this.#fatalHealth(now);
+      if (sick === undefined) return false;
       await stopQuietly(this.#container, this.#hooks);
       last = await this.#container.inspect(signal);
       return true;
@@ -122,6 +129,12 @@ export class ContainerWait {
       ...(by === "itself" ? {} : { interrupted: true }),
       ...(by === "restart" ? { restarts: true } : {}),
     };
+  }
+
+  /** Why the container must stop because of its health check; undefined if it may run on. */
+  #fatalHealth(container: Inspection): string | undefined {
+    if (keepsUnhealthy(this.#container.task.Spec.ContainerSpec)) return undefined;
+    return healthOf(container) === "unhealthy" ? unhealthySentence(container) : undefined;
   }
 
   /** Reports the container as healthy if its check passes before the engine has run it. */

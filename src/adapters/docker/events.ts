@@ -11,6 +11,8 @@ import { type EngineEvent, followEvents, signalOf } from "./event_stream.ts";
  */
 const EVENTS = ["start", "kill", "die", "destroy", "health_status", "oom"];
 
+const DISCONNECTS = { type: ["network"], event: ["disconnect"] };
+
 /**
  * Watchers are woken at this interval even if no event arrives, because the engine drops events for
  * a reader that is slow.
@@ -172,6 +174,22 @@ export class ContainerEvents {
     } finally {
       cancelLook();
     }
+  }
+
+  /**
+   * Wakes a container's watchers when it leaves a network, until `signal` is aborted. That needs a
+   * second stream, because a network's event has none of the container's labels.
+   */
+  followDisconnects(signal: AbortSignal): Promise<void> {
+    const onEvent = ({ Actor }: EngineEvent): void => {
+      const id = Actor?.Attributes?.["container"];
+      const watchers = id && this.#watchers.get(id);
+      if (!watchers) return;
+      this.#changedAt.set(id, ++this.#count);
+      for (const wake of [...watchers]) wake(id);
+    };
+    // The first stream breaks at the same time, and wakes all watchers.
+    return followEvents(this.#engine, DISCONNECTS, { onEvent, onGap: () => {} }, signal);
   }
 
   #noteSignals(containerId: string, event: EngineEvent): void {

@@ -169,7 +169,11 @@ export class DockerExecutor implements Executor {
 
   /** Follows the engine's events, and stops copies of the tasks' containers, until `signal` is aborted. */
   async run(signal: AbortSignal): Promise<void> {
-    await Promise.all([this.#parts.strays.run(this.#events, signal), this.#events.run(signal)]);
+    await Promise.all([
+      this.#parts.strays.run(this.#events, signal),
+      this.#events.run(signal),
+      this.#events.followDisconnects(signal),
+    ]);
   }
 
   async ping(signal: AbortSignal): Promise<void> {

@@ -7,6 +7,7 @@ export interface Inspection {
   /** With a leading slash. */
   readonly Name?: string;
   readonly Mounts?: readonly ListedMount[] | null;
+  readonly HostConfig?: { readonly NetworkMode?: string };
   readonly Config: {
     readonly Env?: readonly string[] | null;
     readonly Entrypoint?: readonly string[] | null;

@@ -24,7 +24,7 @@ export interface Exit {
   readonly interrupted?: true;
   /** The interruption was `docker stop` or `docker kill`. */
   readonly byPerson?: boolean;
-  /** The node has stopped the program, because its health check failed. */
+  /** The node has stopped the program, because its health check failed or it has lost a network. */
   readonly unhealthy?: true;
   /** The task can never run again: its container is gone, or its lease has run out. */
   readonly final?: true;

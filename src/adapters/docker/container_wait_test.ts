@@ -1,0 +1,79 @@
+import assert from "node:assert/strict";
+import { FakeEngine } from "@/tests/support/fake_engine.ts";
+import { makeTask } from "@/tests/support/make_task.ts";
+import { until } from "@/tests/support/until.ts";
+import { silentLogger } from "../../base/log.ts";
+import type { TaskFacts } from "../../core/task/controller.ts";
+import type { Task } from "../../model/tasks/task.ts";
+import { EngineError } from "./engine.ts";
+import { DockerExecutor } from "./executor.ts";
+import { TaskFiles } from "./task_files.ts";
+
+const WAIT_MS = 5_000;
+
+const TASK = makeTask("t1", {
+  Spec: { ContainerSpec: { Image: "busybox" } },
+  NetworksAttachments: ["front", "back"].map((Name, i) => ({
+    NetworkID: `n${i}`,
+    Name,
+    Addresses: [`10.0.${i}.5/24`],
+  })),
+});
+
+/** Starts the task, and waits for its end as an agent does. */
+async function runningTask(task: Task = TASK) {
+  const engine = new FakeEngine();
+  const executor = new DockerExecutor({
+    engine,
+    logger: silentLogger,
+    nodeId: "node",
+    hostname: "host",
+    files: new TaskFiles("/nonexistent", { secret: () => undefined, config: () => undefined }),
+    overlays: { ready: () => Promise.resolve("10.0.0.1") },
+  });
+  const end = new AbortController();
+  const following = executor.run(end.signal);
+  const controller = executor.controller(task);
+  await controller.prepare(end.signal);
+  await controller.start(end.signal);
+  const reports: TaskFacts[] = [];
+  const exit = controller.wait(end.signal, (facts) => reports.push(facts));
+  await until("the first report", () => reports.length > 0, WAIT_MS);
+  const container = [...engine.containers.values()][0]!;
+  return {
+    engine,
+    container,
+    reports,
+    exit,
+    disconnect: (network: string) =>
+      engine.request("POST", `/networks/${network}/disconnect`, {
+        body: { Container: container.id },
+      }),
+    async [Symbol.asyncDispose]() {
+      end.abort();
+      await Promise.allSettled([following, exit]);
+    },
+  };
+}
+
+Deno.test("a disconnected container gets its network back, with its address", async () => {
+  await using running = await runningTask();
+  const { container } = running;
+  const before = structuredClone(container.networks);
+  for (const network of ["front", "back"]) {
+    await running.disconnect(network);
+    await until(`${network} is back`, () => network in container.networks, WAIT_MS);
+  }
+  assert.deepEqual(container.networks, before);
+  assert.equal(container.starts, 1);
+});
+
+Deno.test("a disconnected container ends with the reason if the engine refuses it", async () => {
+  await using running = await runningTask();
+  running.engine.beforeAnswer = (_, path) => {
+    if (path.endsWith("/connect")) throw new EngineError(403, "Address already in use");
+  };
+  await running.disconnect("back");
+  await until("the container stops", () => !running.container.running, WAIT_MS);
+  assert.match((await running.exit).reason!, /disconnected from back.*Address already in use/);
+});
