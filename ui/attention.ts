@@ -54,6 +54,7 @@ export function clusterState(
   const has = (kind: string) => Problems.some(({ Kind }) => Kind === kind);
   if (has("node-unknown")) return state("busy", "Machines missing");
   if (hasJob && has("tasks-missing")) return state("busy", "Work under way");
+  if (has("tasks-paused")) return state("busy", "Tasks paused");
   if (has("tasks-stopped")) return state("busy", "Tasks stopped");
   return has("tasks-missing") ? state("busy", "Tasks missing") : state("ok", "No problems");
 }

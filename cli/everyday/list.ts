@@ -91,6 +91,7 @@ function rowOf(
   const nodeName = node?.Spec.Name || node?.Description?.Hostname || "";
   const state = task.Status ? shownState(task.Status) : "";
   const message = task.Status?.Message ?? "";
+  const pause = task.Paused ? " (paused)" : "";
   const waits = state === "pending" || task.RestartsAt !== undefined;
   return {
     ID: flags.quiet ? task.ID : shortId(task.ID),
@@ -99,7 +100,7 @@ function rowOf(
     Node: nodeName,
     Address: addressOf(task, node),
     Health: healthOf(task, state),
-    State: `${title(state)} ${ago(task.Status?.Timestamp, nowMs)}`.trimEnd(),
+    State: `${title(state)} ${ago(task.Status?.Timestamp, nowMs)}`.trimEnd() + pause,
     Ports: portsOf(task, service),
     Env: variablesOf(task, flags).join(" "),
     Error: (task.Status && errorWithRestarts(task.Status)) || (waits ? message : ""),

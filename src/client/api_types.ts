@@ -49,6 +49,8 @@ export type ApiTask = Task & {
   readonly HookError?: string;
   /** The task has the namespaces or volumes of an earlier container of its owner, and is replaced. */
   readonly Stranded?: boolean;
+  /** A person has paused the task's container. */
+  readonly Paused?: boolean;
   /** The paths in the container that have the project's own files, and no copies. */
   readonly InPlace?: readonly string[];
   readonly HookOutput?: Task["Status"]["HookOutput"];

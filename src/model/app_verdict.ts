@@ -13,6 +13,7 @@ export type AppState =
   | "data-missing" // It runs without some of its data.
   | "partly-down"
   | "down"
+  | "paused" // A person has paused at least one of its containers.
   | "stopping"
   | "partly-stopped"
   | "stopped"

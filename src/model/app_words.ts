@@ -24,6 +24,7 @@ export const STATE_WORDS: Readonly<Record<AppState, StateWords>> = {
   "partly-down": { tone: "bad", verbs: is("partly down"), visitors: "may get errors" },
   "unhealthy": { tone: "bad", verbs: is("unhealthy"), visitors: "may get errors" },
   "unknown": { tone: "busy", verbs: ["may be down", "may be down"], visitors: "may get no answer" },
+  "paused": { tone: "busy", verbs: is("paused") },
   "waiting": { tone: "busy", verbs: ["waits", "wait"] },
   "starting": { tone: "busy", verbs: ["starts", "start"] },
   "stopping": { tone: "busy", verbs: ["stops", "stop"] },

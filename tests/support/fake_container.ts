@@ -42,6 +42,7 @@ export class FakeContainer {
   status: "created" | "running" | "exited" | "dead" = "created";
   exitCode = 0;
   oomKilled = false;
+  isPaused = false;
   error = "";
   startedAt = "0001-01-01T00:00:00Z";
   finishedAt = "0001-01-01T00:00:00Z";
@@ -93,6 +94,11 @@ export class FakeContainer {
     this.emit(`health_status: ${next}`);
   }
 
+  setPaused(isPaused: boolean): void {
+    this.isPaused = isPaused;
+    this.emit(isPaused ? "pause" : "unpause");
+  }
+
   exit(code: number): void {
     if (!this.running) return;
     this.status = "exited";
@@ -117,7 +123,7 @@ export class FakeContainer {
         LogConfig: { Type: log?.Type || "json-file", Config: log?.Config ?? {} },
       },
       State: {
-        Status: this.status,
+        Status: this.running && this.isPaused ? "paused" : this.status,
         Running: this.running,
         Restarting: false,
         Pid: this.running ? 4242 : 0,

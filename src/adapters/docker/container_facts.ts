@@ -18,10 +18,11 @@ export function factsOf({ Publishing }: Task, container: Inspection): TaskFacts 
   // Clients find the mesh's ports in the service, whoever publishes them.
   const ofMesh = new Set(Publishing?.Ports.map(portKey));
   const ports = publishedPorts(container).filter((port) => !ofMesh.has(portKey(port)));
-  const { Id: ContainerID, State: { Pid: PID, ExitCode } } = container;
+  const { Id: ContainerID, State: { Pid: PID, ExitCode, Status } } = container;
   const check = (healthOf(container) ?? "none") !== "none" && { HasCheck: true };
+  const pause = Status === "paused" && { IsPaused: true };
   return {
-    container: { ContainerID, PID, ExitCode, ...check },
+    container: { ContainerID, PID, ExitCode, ...check, ...pause },
     ...(ports.length > 0 ? { ports } : {}),
   };
 }

@@ -93,7 +93,7 @@ export class ContainerWait {
       const isUnchecked = now.State.Pid !== (this.#container.checkedPid ??= now.State.Pid);
       if (isUnchecked && holdsStops(this.#container.task)) return true;
       const facts = this.#factsOf(now);
-      const news = `${now.State.StartedAt} ${facts.health?.state}`;
+      const news = `${now.State.StartedAt} ${now.State.Status} ${facts.health?.state}`;
       if (news !== told) {
         runs?.(facts);
         checks.abort();

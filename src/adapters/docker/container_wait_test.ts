@@ -8,6 +8,7 @@ import type { Task } from "../../model/tasks/task.ts";
 import { EngineError } from "./engine.ts";
 import { DockerExecutor } from "./executor.ts";
 import { TaskFiles } from "./task_files.ts";
+import { noteFreeze } from "./freeze_times.ts";
 
 const WAIT_MS = 5_000;
 
@@ -26,7 +27,7 @@ async function runningTask(task: Task = TASK) {
   const executor = new DockerExecutor({
     engine,
     logger: silentLogger,
-    nodeId: "node",
+    nodeId: "node1",
     hostname: "host",
     files: new TaskFiles("/nonexistent", { secret: () => undefined, config: () => undefined }),
     overlays: { ready: () => Promise.resolve("10.0.0.1") },
@@ -76,4 +77,32 @@ Deno.test("a disconnected container ends with the reason if the engine refuses i
   await running.disconnect("back");
   await until("the container stops", () => !running.container.running, WAIT_MS);
   assert.match((await running.exit).reason!, /disconnected from back.*Address already in use/);
+});
+
+Deno.test("a person's pause is reported, and so is its end", async () => {
+  await using running = await runningTask();
+  const isPaused = (): boolean => running.reports.at(-1)!.container!.IsPaused === true;
+  running.container.setPaused(true);
+  await until("the pause is reported", isPaused, WAIT_MS);
+  running.container.setPaused(false);
+  await until("its end is reported", () => !isPaused(), WAIT_MS);
+});
+
+Deno.test("fleet's own pause is not reported, even if it ends while the engine answers", async () => {
+  await using running = await runningTask();
+  const { engine, container, reports } = running;
+  const request = engine.request.bind(engine);
+  const endFreeze = noteFreeze(container.id);
+  let inspections = 0;
+  engine.request = async (method, path, call) => {
+    const response = await request(method, path, call);
+    if (path === `/containers/${container.id}/json` && ++inspections === 1) {
+      container.setPaused(false);
+      endFreeze();
+    }
+    return response;
+  };
+  container.setPaused(true);
+  await until("both events are handled", () => inspections >= 2, WAIT_MS);
+  assert.equal(reports.length, 1);
 });

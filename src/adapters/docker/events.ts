@@ -9,7 +9,7 @@ import { type EngineEvent, followEvents, signalOf } from "./event_stream.ts";
  * Events that can change a task's state. `health_status` also selects `health_status: healthy`, and
  * so on. A `kill` changes nothing yet, and is only remembered.
  */
-const EVENTS = ["start", "kill", "die", "destroy", "health_status", "oom"];
+const EVENTS = ["start", "kill", "die", "destroy", "health_status", "oom", "pause", "unpause"];
 
 const DISCONNECTS = { type: ["network"], event: ["disconnect"] };
 

@@ -1,6 +1,7 @@
 /**
  * Remembers when fleet has frozen containers. A health check fails if a freeze outlasts the
- * engine's patience, and such a failure says nothing about the app.
+ * engine's patience, and such a failure says nothing about the app. Nor does a pause that fleet
+ * has asked the engine for.
  */
 
 /** A shorter freeze fails no check. */
@@ -16,6 +17,8 @@ interface Span {
 
 /** By container id. The container with the oldest freeze comes first. */
 const freezes = new Map<string, Span[]>();
+/** The newest freeze of each container in `freezes`, however short it was. */
+const newest = new Map<string, Span>();
 
 /** Records that a freeze begins. Call the result at its end. */
 export function noteFreeze(id: string, now: () => number = Date.now): () => void {
@@ -23,11 +26,23 @@ export function noteFreeze(id: string, now: () => number = Date.now): () => void
   const spans = [...(freezes.get(id) ?? []), span].slice(-MAX_FREEZES_EACH);
   freezes.delete(id);
   freezes.set(id, spans);
-  if (freezes.size > MAX_CONTAINERS) freezes.delete(freezes.keys().next().value!);
+  newest.set(id, span);
+  if (freezes.size > MAX_CONTAINERS) {
+    const oldest = freezes.keys().next().value!;
+    freezes.delete(oldest);
+    newest.delete(oldest);
+  }
   return () => {
     span.endMs = now();
     if (span.endMs - span.startMs < SHORTEST_MS) spans.pop();
   };
+}
+
+/** Returns a function that tells whether fleet has kept the container frozen at any time since now. */
+export function watchFreezes(id: string): () => boolean {
+  const before = newest.get(id);
+  const wasFrozen = before?.endMs === Infinity;
+  return () => wasFrozen || newest.get(id) !== before;
 }
 
 /** Whether one freeze of the container took at least half of this time. */

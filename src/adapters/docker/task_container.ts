@@ -10,6 +10,7 @@ import { EngineError, engineGet } from "./engine.ts";
 import type { Inspection } from "./inspection.ts";
 import { LABEL } from "./labels.ts";
 import { labelledContainers, nameOf } from "./strays.ts";
+import { watchFreezes } from "./freeze_times.ts";
 
 /** Knows which container is a task's own, and inspects it. All steps of the task share it. */
 export class TaskContainer {
@@ -130,7 +131,7 @@ export class TaskContainer {
 
   /**
    * Inspects the task's container, by id if the id is known and otherwise by name. Returns
-   * undefined if the container does not exist.
+   * undefined if the container does not exist. A container that fleet has frozen counts as running.
    */
   async inspect(signal: AbortSignal, making = false): Promise<Inspection | undefined> {
     const { engine, events } = this.parts;
@@ -138,10 +139,12 @@ export class TaskContainer {
     if (last && !events.hasChangedSince(last.found.Id, last.at)) return last.found;
     const at = events.count;
     const key = this.#id ?? encodeURIComponent(taskName(this.task));
+    const wasFrozen = watchFreezes(key);
     try {
-      const found = await this.talk(() =>
+      const answer = await this.talk(() =>
         engineGet<Inspection>(engine, `/containers/${key}/json`, signal)
       );
+      const found = wasFrozen() ? withoutPause(answer) : answer;
       if (found.Config.Labels?.[LABEL.taskId] !== this.task.ID) return undefined;
       this.own(found.Id);
       this.#look = { at, found };
@@ -182,4 +185,9 @@ export class TaskContainer {
       throw error;
     }
   }
+}
+
+function withoutPause(found: Inspection): Inspection {
+  if (found.State.Status !== "paused") return found;
+  return { ...found, State: { ...found.State, Status: "running" } };
 }

@@ -106,6 +106,7 @@ export function isKnown(a: TaskStatus, b: TaskStatus): boolean {
     a.Restarts?.Count === b.Restarts?.Count && a.Restarts?.At === b.Restarts?.At &&
     a.ContainerStatus?.ContainerID === b.ContainerStatus?.ContainerID &&
     a.ContainerStatus?.PID === b.ContainerStatus?.PID &&
+    a.ContainerStatus?.IsPaused === b.ContainerStatus?.IsPaused &&
     (a.PortStatus === b.PortStatus ||
       JSON.stringify(a.PortStatus ?? {}) === JSON.stringify(b.PortStatus ?? {}));
 }

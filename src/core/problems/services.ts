@@ -28,6 +28,7 @@ import { PORTS_LABEL } from "../../model/ports/port_addresses.ts";
 import { homelessPort } from "../serving/entrances.ts";
 import { judgeService } from "../serving/judge.ts";
 import { withCause } from "../../base/errors.ts";
+import { isPausedAtEngine, unpauseCommand } from "../../model/containers/paused.ts";
 
 /** A longer wait for a node is an error. */
 export const PENDING_MS = 5_000;
@@ -138,7 +139,7 @@ function mainCheck(survey: Survey): Check | undefined {
   if (failed.length > 0) return failingTasks(survey);
   if (survey.sick.length > 0) return failingHealthCheck(survey);
   if (survey.pending.length > 0) return undefined;
-  return stopCheck(survey) ?? finishCheck(survey) ?? startCheck(survey);
+  return pauseCheck(survey) ?? stopCheck(survey) ?? finishCheck(survey) ?? startCheck(survey);
 }
 
 function waitProblem(view: View, survey: Survey): Problem {
@@ -237,6 +238,19 @@ function failingHealthCheck(survey: Survey): Problem {
     Tasks: sick.length,
     Actions: [changeAction(service)],
     LogOf: logOf(sick[0]),
+  };
+}
+
+/** Undefined unless a person has paused a container. */
+function pauseCheck({ service, tasks, count }: Survey): Check | undefined {
+  const paused = tasks.filter(isPausedAtEngine);
+  if (!paused[0]) return undefined;
+  return {
+    ...warningOf(service),
+    Kind: "tasks-paused",
+    Severity: "notice",
+    Sentence: `${paused.length} of ${count.wanted} paused at the engine, as by "docker pause"`,
+    WayOut: unpauseCommand(paused[0]),
   };
 }
 

@@ -8,6 +8,7 @@ import { taskSpecJson } from "./task_spec.ts";
 import { shownDesiredState } from "../../model/containers/kept_containers.ts";
 import { joinedNetworks } from "../../model/ports/mesh_attachment.ts";
 import { originalsOn } from "../../model/project_files/originals.ts";
+import { isPausedAtEngine } from "../../model/containers/paused.ts";
 
 /** The template of the task. Docker only names the runtime when it is not the default. */
 function specJson({ Spec }: Task): Record<string, unknown> {
@@ -66,6 +67,7 @@ export function taskJson(view: View, task: Task): Record<string, unknown> {
     },
     DesiredState: shownDesiredState(view, task),
     ...(task.CreateOnly ? { CreateOnly: true } : {}),
+    ...(isPausedAtEngine(task) ? { Paused: true } : {}),
     ...(hasLostOwner(view, task) ? { Stranded: true } : {}),
     ...(InPlace.length > 0 ? { InPlace } : {}),
     ...(Fault?.Hook ? { HookError: Fault.Hook } : {}),

@@ -21,6 +21,8 @@ export const ContainerStatus = obj({
   ExitCode: opt(int),
   /** Internal: set if the container has a health check, which may be its image's. */
   HasCheck: opt(bool),
+  /** Internal: set while a person has paused the container; see `paused.ts`. */
+  IsPaused: opt(bool),
 });
 export type ContainerStatus = Infer<typeof ContainerStatus>;
 

@@ -124,6 +124,12 @@ event("app_fits_no_machine", 1, (home) => {
 
 event("app_is_stopped", 1, (home) => home.change("blog_web", withStop));
 
+event("container_is_paused", 1, (home) => {
+  const [task] = home.running("shop_db");
+  const ContainerStatus = { ContainerID: task!.ID, IsPaused: true };
+  home.report(task!.ID, { State: "running", Message: "started", ContainerStatus });
+});
+
 event("proxy_is_down", 1, (home) => {
   home.observer.log = "listen tcp :443: bind: address already in use";
   home.crashes.set(PROXY_NAME, EXIT_1);

@@ -11,6 +11,8 @@ import { isRunning } from "@/src/model/services/service_status.ts";
 import { waitOf } from "@/src/model/tasks/task.ts";
 import type { View } from "@/src/model/view.ts";
 import { type App, serviceName } from "./apps.ts";
+import { hasOutage } from "@/src/model/app_words.ts";
+import { isPausedAtEngine, unpauseCommand } from "@/src/model/containers/paused.ts";
 
 const FAILURES = ["tasks-fail", "image-missing", "update-paused"];
 
@@ -66,7 +68,7 @@ export function stateOfApp(view: View, app: App, circumstances: Circumstances): 
   if (down.length > 0 && down.every(({ service }) => mayRunUnseen(view, service))) {
     return { State: "unknown" };
   }
-  const summary = whileClosed(app, summaryOf(view, members));
+  const summary = whilePaused(app, whileClosed(app, summaryOf(view, members)));
   // A person may stop a worker, and the app is still meant to serve.
   const isMeantToServe = summary.State === "running" || summary.State === "partly-stopped" &&
       members.some(({ service, state }) => hasDomain(service) && state === "running");
@@ -92,6 +94,15 @@ function whileClosed({ services }: App, summary: Summary): Summary {
   if (!service || !["running", "partly-stopped"].includes(summary.State)) return summary;
   const Reason = "it is closed to visitors until the safe update ends";
   return { State: "starting", Trouble: { Service: serviceName(service), Reason } };
+}
+
+/** A paused container keeps its task running, and answers nobody. An outage says more. */
+function whilePaused({ services, tasks }: App, summary: Summary): Summary {
+  const task = tasks.find(isPausedAtEngine);
+  const service = services.find(({ ID }) => ID === task?.ServiceID);
+  if (!task || !service || hasOutage(summary)) return summary;
+  const Reason = `it is paused; to resume it: ${unpauseCommand(task)}`;
+  return { State: "paused", Trouble: { Service: serviceName(service), Reason } };
 }
 
 function memberOf(view: View, app: App, service: Service, circumstances: Circumstances): Member {

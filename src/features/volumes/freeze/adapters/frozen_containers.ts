@@ -13,6 +13,7 @@ import { FileLease } from "./file_lease.ts";
 import { findRuncContainer } from "./runc_container.ts";
 import { thawBriefly, thawProcesses } from "./thaw.ts";
 import { type FreezeTarget, whileFrozenUnseen } from "./unseen_freeze.ts";
+import { noteFreeze } from "@/src/adapters/docker/freeze_times.ts";
 
 const CALL_TIMEOUT_MS = 10_000;
 /**
@@ -90,6 +91,9 @@ export class FrozenContainers {
     const running = ids.filter((_, i) => found[i]?.State.Status !== "paused");
     // The list is stored before the freeze, in case this agent is killed during it.
     for (const id of running) this.#frozen.add(id);
+    // The tasks must not report the engine's pause as a person's.
+    using noted = new DisposableStack();
+    for (const id of unreachable) if (running.includes(id)) noted.defer(noteFreeze(id));
     try {
       await this.#save();
       const frozenWork = () => whileFrozenUnseen(targets, work, this.#closing.signal);

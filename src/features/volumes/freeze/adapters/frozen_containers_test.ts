@@ -4,6 +4,7 @@ import { silentLogger } from "@/src/base/log.ts";
 import { type EngineApi, EngineError } from "@/src/adapters/docker/engine.ts";
 import { EngineVolumes } from "../../inventory/adapters/engine_volumes.ts";
 import { FrozenContainers } from "./frozen_containers.ts";
+import { watchFreezes } from "@/src/adapters/docker/freeze_times.ts";
 
 Deno.test("no container stays frozen when another one cannot be frozen", async () => {
   const clock = new ManualClock();
@@ -29,14 +30,18 @@ Deno.test("no container stays frozen when another one cannot be frozen", async (
   }
 });
 
-/** Creates an `EngineVolumes` on a fake engine that tracks its paused containers in `paused`. */
-function engineWith(paused: Set<string>): EngineVolumes {
+/**
+ * Creates an `EngineVolumes` on a fake engine that tracks its paused containers in `paused`.
+ * Without `isInspected`, an inspection shows no pause, as if the pause came just after it.
+ */
+function engineWith(paused: Set<string>, { isInspected = false } = {}): EngineVolumes {
   const request: EngineApi["request"] = (_method, path) => {
     if (path.startsWith("/containers/json")) {
       return Promise.resolve(Response.json([...paused].map((Id) => ({ Id }))));
     }
     const [, , id = "", verb] = path.split("/");
-    if (verb === "json") return Promise.resolve(Response.json({ Id: id, State: { Pid: 0 } }));
+    const State = { Pid: 0, ...(isInspected && paused.has(id) && { Status: "paused" }) };
+    if (verb === "json") return Promise.resolve(Response.json({ Id: id, State }));
     if (paused.has(id) === (verb === "pause")) {
       const state = paused.has(id) ? "already paused" : "not paused";
       return Promise.reject(new EngineError(409, `Container ${id} is ${state}`));
@@ -55,6 +60,13 @@ Deno.test("a container that a person has paused stays paused", async (t) => {
   // A container that mounts the volume twice appears twice in the list.
   const during = (work: () => Promise<void>) => containers.during(["by-hand", "db", "db"], work);
   try {
+    await t.step("and its pause is not taken for fleet's", async () => {
+      const watches = ["by-hand", "db"].map(watchFreezes);
+      const engine = engineWith(paused, { isInspected: true });
+      await new FrozenContainers(engine, path, silentLogger)
+        .during(["by-hand", "db"], () => Promise.resolve());
+      assert.deepEqual(watches.map((wasFrozen) => wasFrozen()), [false, true]);
+    });
     await t.step("after the work", async () => {
       await during(() => Promise.resolve(assert.deepEqual([...paused], ["by-hand", "db"])));
       assert.deepEqual([...paused], ["by-hand"]);
