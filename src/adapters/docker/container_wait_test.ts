@@ -106,3 +106,28 @@ Deno.test("fleet's own pause is not reported, even if it ends while the engine a
   await until("both events are handled", () => inspections >= 2, WAIT_MS);
   assert.equal(reports.length, 1);
 });
+
+Deno.test("a refused connection counts although the engine lists the network afterwards", async () => {
+  await using running = await runningTask();
+  running.engine.beforeAnswer = (_, path) => {
+    if (!path.endsWith("/connect")) return;
+    running.container.networks["back"] = {};
+    throw new EngineError(500, "driver failed programming external connectivity");
+  };
+  await running.disconnect("back");
+  await until("the container stops", () => !running.container.running, WAIT_MS);
+});
+
+Deno.test("a container runs on if a person has connected it first", async () => {
+  await using running = await runningTask();
+  const { engine, container, reports } = running;
+  engine.beforeAnswer = (_, path) => {
+    if (!path.endsWith("/connect")) return;
+    container.networks["back"] = {};
+    throw new EngineError(403, "endpoint with name web already exists in network back");
+  };
+  await running.disconnect("back");
+  await until("the next report", () => reports.length > 1, WAIT_MS);
+  container.setPaused(true);
+  await until("the wait goes on", () => reports.at(-1)!.container!.IsPaused === true, WAIT_MS);
+});

@@ -1,5 +1,5 @@
 /** Connects a running container again after `docker network disconnect`. */
-import { withCause } from "../../base/errors.ts";
+import { messageOf, withCause } from "../../base/errors.ts";
 import { TemporaryError } from "../../core/task/controller.ts";
 import { isExternal } from "../../model/networks/node_networks.ts";
 import { joinedNetworks } from "../../model/ports/mesh_attachment.ts";
@@ -9,6 +9,7 @@ import { hasEnded, type Inspection } from "./inspection.ts";
 import type { TaskContainer } from "./task_container.ts";
 
 const DEFAULT_BRIDGE = "bridge";
+const ALREADY_CONNECTED = /already (exists in|attached to) network/;
 
 /**
  * The names of the networks that a running container lacks. An external network does not count: its
@@ -39,32 +40,56 @@ export async function regainNetworks(
   const { task, parts } = container;
   // To drop an alias, the agent itself disconnects the container and connects it again.
   await parts.aliases?.settled(task.ID);
-  const lost = await lostNow(container, signal);
-  if (lost.length === 0) return undefined;
-  try {
-    const { endpoints } = await parts.networks(task, signal);
-    const missing = lost.map((network) =>
-      endpoints.find((endpoint) => endpoint.network === network) ?? { network }
-    );
-    await container.talk(() => connect(parts.engine, container.id!, missing));
-  } catch (error) {
-    signal.throwIfAborted();
-    if (error instanceof TemporaryError) throw error;
-    // A person may have connected or stopped the container meanwhile.
-    const remaining = await lostNow(container, signal);
-    if (remaining.length === 0) return undefined;
-    const failure = `the container was disconnected from ${remaining.join(", ")}`;
-    return withCause(`${failure}, and cannot be connected again`, error);
+  const found = await inspectNow(container, signal);
+  for (const network of found ? lostNetworks(task, found) : []) {
+    try {
+      await regain(container, network, signal);
+    } catch (error) {
+      signal.throwIfAborted();
+      if (error instanceof TemporaryError) throw error;
+      const failure =
+        `the container was disconnected from ${network}, and cannot be connected again`;
+      if (await isRefusal(container, network, error, signal)) return withCause(failure, error);
+    }
   }
-  parts.logger?.log("warn", "connected a container to its networks again", {
-    task: task.ID,
-    networks: lost.join(", "),
-  });
   return undefined;
 }
 
-async function lostNow(container: TaskContainer, signal: AbortSignal): Promise<string[]> {
+async function regain(
+  container: TaskContainer,
+  network: string,
+  signal: AbortSignal,
+): Promise<void> {
+  const { task, parts } = container;
+  const { endpoints } = await parts.networks(task, signal);
+  const endpoint = endpoints.find((one) => one.network === network) ?? { network };
+  await container.talk(() => connect(parts.engine, container.id!, [endpoint]));
+  parts.logger?.log("warn", "connected a container to its network again", {
+    task: task.ID,
+    network,
+  });
+}
+
+/**
+ * False if a person has connected or stopped the container meanwhile. An inspection alone cannot
+ * tell, because the engine also lists a network on which it has failed to publish the ports.
+ */
+async function isRefusal(
+  container: TaskContainer,
+  network: string,
+  error: unknown,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const found = await inspectNow(container, signal);
+  if (!found || hasEnded(found)) return false;
+  const isListed = !lostNetworks(container.task, found).includes(network);
+  return !(isListed && ALREADY_CONNECTED.test(messageOf(error)));
+}
+
+function inspectNow(
+  container: TaskContainer,
+  signal: AbortSignal,
+): Promise<Inspection | undefined> {
   container.forgetInspection();
-  const found = await container.inspect(signal);
-  return found ? lostNetworks(container.task, found) : [];
+  return container.inspect(signal);
 }
