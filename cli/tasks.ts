@@ -43,7 +43,7 @@ export async function fetchNames(client: ApiClient): Promise<Names> {
   return { service: (id) => serviceNames.get(id) || id, node };
 }
 
-export async function fetchNodeNames(client: ApiClient): Promise<Names["node"]> {
+async function fetchNodeNames(client: ApiClient): Promise<Names["node"]> {
   const nodes = await client.get<ApiNode[]>("/nodes");
   const names = new Map(
     nodes.map((node) => [node.ID, node.Spec.Name || node.Description?.Hostname]),

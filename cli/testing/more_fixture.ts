@@ -4,6 +4,10 @@ import type {
   StackDetails,
   StackVersion,
 } from "@/src/features/stacks/overview/listed_stack.model.ts";
+import type {
+  DeployTarget,
+  ProjectState,
+} from "@/src/features/stacks/overview/project_state.model.ts";
 import { type Answer, refusal } from "./fake_agent.ts";
 import { answerFixture, NETWORKS, NODES, SERVICES, TASKS } from "./fixture.ts";
 
@@ -428,6 +432,16 @@ const SHOP = SERVICES.slice(0, 1).map((service) => ({
   Spec: { ...service.Spec, Name: "shop_web", Labels: { [STACK]: "shop" } },
 }));
 
+function stateOf(stack: string): ProjectState<unknown, unknown> {
+  const isEmpty = stack === "none" || stack === "new";
+  return { Services: isEmpty ? [] : SHOP, Tasks: isEmpty ? [] : TASKS, NodeNames: {} };
+}
+
+function targetOf(stack: string): DeployTarget {
+  const details = stackDetails(stack, stack === "shop" ? VERSIONS : []);
+  return { ...details, MayHaveComposeContainers: false, StoredPaths: [] };
+}
+
 /** Whether a request asks for the objects of a stack. */
 const asksForStack = (query: Readonly<Record<string, string>>) =>
   (query["filters"] ?? "").includes(STACK);
@@ -445,6 +459,9 @@ export const answerMore: Answer = (request) => {
   if (/^\/services\/[^/]+\/logs$/.test(path)) {
     return new Response(log(query["timestamps"] !== undefined));
   }
+  const [, stack, part] = /^\/fleet\/stacks\/(\w+)\/(state|target)$/.exec(path) ?? [];
+  if (part === "state") return stateOf(stack!);
+  if (part === "target") return targetOf(stack!);
   if (asksForStack(query)) {
     if (path === "/services") return /=(none|new)"/.test(query["filters"]!) ? [] : SHOP;
     if (path === "/tasks") return TASKS.slice(0, 1);

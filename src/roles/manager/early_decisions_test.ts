@@ -6,7 +6,7 @@ import { SeededRandom } from "../../base/random.ts";
 import { decodeChanges } from "@/tests/support/codec.ts";
 import { ManualClock } from "@/tests/support/manual_clock.ts";
 import { EPOCH_MS, TestCluster } from "@/tests/support/test_cluster.ts";
-import { perform } from "@/src/core/control/perform.ts";
+import { perform } from "../../core/control/perform.ts";
 import { MemoryStore } from "../../core/store/memory_store.ts";
 import { type Reconciler, runControlLoop } from "./control_loop.ts";
 import { allocatorReconciler, orchestratorReconciler, schedulerReconciler } from "./reconcilers.ts";

@@ -25,7 +25,7 @@ import { pathOf, QUERY } from "./route_paths.ts";
 /** The routes whose purpose is to show a spec, a file or a container. */
 const ROUTES_WITH_VALUES = [
   /^GET \/(services|tasks|configs)(\/:id)?$/,
-  /^GET \/fleet\/stacks\/:stack\/versions\/:version/,
+  /^GET \/fleet\/stacks\/:stack\/(state$|versions\/:version)/,
   /^GET \/(info|swarm|events|containers\/json|containers\/:id\/json)$/,
 ];
 
