@@ -50,7 +50,8 @@ export function reconcileReplicated(draft: Draft): void {
       isOutdated: isOld,
       // Do not rebalance an outdated task: its successor would get the new spec before the rollout
       // has reached this slot.
-      isMisplaced: (task) => (isRelocating(draft, task) && !isOld(task)) || mustLeave(task),
+      isMisplaced: (task) =>
+        (isRelocating(draft, draft.current(task)) && !isOld(task)) || mustLeave(task),
     },
     ({ slot }) => ({ slot: Number(slot.key) }),
   );

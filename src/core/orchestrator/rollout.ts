@@ -295,7 +295,8 @@ function replaces(old: Task | undefined): Partial<Task> {
 }
 
 function preference(draft: Draft, old: Task): Partial<Task> {
-  const to = isRelocating(draft, old) ? old.Relocate?.To : undefined;
+  const marked = draft.current(old);
+  const to = isRelocating(draft, marked) ? marked.Relocate?.To : undefined;
   return to === undefined ? {} : { PreferredNodeID: to };
 }
 

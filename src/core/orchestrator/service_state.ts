@@ -82,6 +82,8 @@ function runsSince(
   if (running.length < wanted.length || running.length + ended.length + stopped < count) {
     return undefined;
   }
+  // The orchestrator has yet to choose the replicas that stay, and can move the last one.
+  if (modeOf(Spec) === "replicated" && count > 0 && running.length > count) return undefined;
   return running.reduce((last, task) => Math.max(last, startedMs(task)), 0);
 }
 
