@@ -4,7 +4,7 @@
  */
 import { FleetError } from "../../base/errors.ts";
 import { runPool } from "../../base/worker_pool.ts";
-import { callNode, type NodeLink } from "../calls/call_node.ts";
+import { callNode, type NodeLink, type RequestLink } from "../calls/call_node.ts";
 import { KERNEL_CALLS } from "../calls/kernel_calls.ts";
 import { ENGINE_RULES, lostChainsText } from "../networks/network_problem.ts";
 import { enginePorts } from "../ports/publishing.ts";
@@ -19,7 +19,7 @@ const NODES_AT_ONCE = 16;
 const NETWORKS_WITHOUT_RULES = ["host", "none"];
 
 /** Whether the task runs, and the engine publishes a port for it. Each of its starts needs the chains. */
-export const runsWithEnginePorts = (task: Task): boolean =>
+const runsWithEnginePorts = (task: Task): boolean =>
   isUp(task.Status) && enginePorts(task).length > 0;
 
 /** A node removes a network without tasks, so a start after a long stop can need the chains too. */
@@ -29,7 +29,7 @@ export function needsChainsAfterStop(task: Task): boolean {
   return runsWithEnginePorts(task) || (isUp(task.Status) && hasNetwork);
 }
 
-export function nodesOfTasks(view: View, tasks: readonly Task[]): Node[] {
+function nodesOfTasks(view: View, tasks: readonly Task[]): Node[] {
   const ids = new Set(tasks.map(({ NodeID = "" }) => NodeID));
   return [...ids].sort().flatMap((id) => view.get("node", id) ?? []);
 }
@@ -68,4 +68,21 @@ export function checkCanStartAgain(
 ): Promise<void> {
   const nodes = nodesOfTasks(link.store, tasks.filter(needsChainsAfterStop));
   return checkEngineChains(link, nodes, link.signal);
+}
+
+/**
+ * Call this before a request restarts or replaces the services' containers.
+ * @throws FleetError conflict if a node could not publish their ports again
+ */
+export async function checkCanPublishAgain(
+  link: RequestLink,
+  serviceIds: readonly string[],
+  signal: AbortSignal,
+): Promise<void> {
+  if (serviceIds.length === 0) return;
+  const { value: nodes } = await link.read((view) => {
+    const tasks = serviceIds.flatMap((id) => [...view.tasksOfService(id)]);
+    return nodesOfTasks(view, tasks.filter(runsWithEnginePorts));
+  }, signal);
+  await checkEngineChains(link, nodes, signal);
 }

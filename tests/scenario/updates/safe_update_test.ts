@@ -503,7 +503,7 @@ Deno.test("an update stops no app whose engine has lost its firewall chains", as
   isWhole(world, 1);
 });
 
-Deno.test("without the engine's chains, only a restart that needs none begins", async () => {
+Deno.test("without the engine's chains, only a restart or a deployment that needs none begins", async () => {
   using world = await withShop();
   const idOf = (name: string): string => world.store.byName("service", name)!.ID;
   const restart = (name: string) =>
@@ -518,5 +518,8 @@ Deno.test("without the engine's chains, only a restart that needs none begins", 
   });
   world.lacksChains = true;
   await assert.rejects(restart("shop_app"), /firewall chains.*systemctl restart docker/);
+  const file = shopFile("app:latest", { environment: { MODE: "new" } });
+  await assert.rejects(world.deploy(file, { Safe: false }), /firewall chains/);
+  await world.deploy();
   await restart("shop_db");
 });

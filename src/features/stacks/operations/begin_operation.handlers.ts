@@ -2,18 +2,14 @@
 import { lookUp } from "@/src/api/routes/lookup.ts";
 import type { RouteParts } from "@/src/api/routes/parts.ts";
 import type { View } from "@/src/model/view.ts";
-import type { NewOperation, Operation } from "./operation.model.ts";
+import type { Operation } from "./operation.model.ts";
 import { refusePaused } from "./paused.calls.ts";
 import { readAs } from "../request/read_as.handlers.ts";
 import type { Request } from "./core/grace_period.ts";
 import { seenBy } from "@/src/api/sight/narrowed_view.ts";
 import { planOperation, type Requester } from "./core/plan_operation.ts";
 import { nodeLink } from "@/src/api/node_answer.ts";
-import {
-  checkEngineChains,
-  nodesOfTasks,
-  runsWithEnginePorts,
-} from "@/src/model/nodes/engine_chains.ts";
+import { checkCanPublishAgain } from "@/src/model/nodes/engine_chains.ts";
 
 /**
  * Begins an operation, and returns its record for the client to follow.
@@ -32,25 +28,13 @@ export async function operate(
   if (request.Kind === "start") {
     await refusePaused(nodeLink(parts.own), operation.Services.map(({ ID }) => ID), signal);
   }
-  if (request.Kind === "restart") await checkRestart(parts, operation, signal);
+  if (request.Kind === "restart") {
+    // A service with `NodeID` starts on that node instead.
+    const staying = operation.Services.filter(({ NodeID }) => NodeID === undefined);
+    await checkCanPublishAgain(nodeLink(parts.own), staying.map(({ ID }) => ID), signal);
+  }
   // This call is not audited, because the audit log gets the change of each service.
   return await parts.unaudited.call("stack.operate", operation, signal);
-}
-
-/** @throws FleetError conflict if a node could not publish a service's ports again */
-async function checkRestart(
-  { own }: RouteParts,
-  { Services }: NewOperation,
-  signal: AbortSignal,
-): Promise<void> {
-  const link = nodeLink(own);
-  // A service with `NodeID` starts on that node instead.
-  const staying = Services.filter(({ NodeID }) => NodeID === undefined);
-  const { value: nodes } = await link.read((view) => {
-    const tasks = staying.flatMap(({ ID }) => [...view.tasksOfService(ID)]);
-    return nodesOfTasks(view, tasks.filter(runsWithEnginePorts));
-  }, signal);
-  await checkEngineChains(link, nodes, signal);
 }
 
 export function requesterOf({ person, actor, own }: RouteParts): Requester {

@@ -7,6 +7,7 @@ import { watchAccess } from "@/src/api/proxy_feature.ts";
 import type { RouteParts } from "@/src/api/routes/parts.ts";
 import { type FleetError, kindOf } from "@/src/base/errors.ts";
 import { checkCheckpointRoom } from "@/src/features/volumes/checkpoints/check_room.calls.ts";
+import { checkCanPublishAgain } from "@/src/model/nodes/engine_chains.ts";
 import { replicasOf } from "@/src/model/services/service.ts";
 import { safeUpdatesOf } from "../../plan/core/safe_updates.ts";
 import type { DeployAnswer, DeployRequest } from "../../request/request.model.ts";
@@ -89,6 +90,7 @@ async function deploy(planning: Planning, planned: Planned): Promise<DeployAnswe
   const { parts, signal, input: { request } } = planning;
   const { args, draft } = planned;
   if (startsServices(request)) await refusePaused(nodeLink(parts.own), planned.unchanged, signal);
+  await checkCanPublishAgain(nodeLink(parts.own), replacedWithPorts(planned), signal);
   const project = { stack: args.name, paths: draft.paths, services: draft.plan.services };
   const fileWarnings = await sendMovedFiles(parts, project, request.Folder?.Node, signal);
   const answer = { ...planned.answer, Warnings: [...planned.answer.Warnings, ...fileWarnings] };
@@ -123,6 +125,13 @@ async function deploy(planning: Planning, planned: Planned): Promise<DeployAnswe
     Warnings: warning ? [...answer.Warnings, warning] : answer.Warnings,
     ...(failure && { Unconfirmed: failure }),
   };
+}
+
+/** The ids of the services whose running containers make way for ones with published ports. */
+function replacedWithPorts({ draft }: Planned): string[] {
+  return draft.plan.services
+    .filter(({ replaces, spec }) => replaces > 0 && spec.EndpointSpec?.Ports?.length)
+    .flatMap(({ current }) => current?.ID ?? []);
 }
 
 /** `fleet up` and `fleet compose up` start the selected services. `create` and `run` do not. */
