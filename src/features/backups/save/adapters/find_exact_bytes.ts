@@ -1,6 +1,6 @@
 /**
- * Finds the bytes of a backup's data that restic can lose. All calls run in other threads, because
- * the data can be on a share that hangs.
+ * Finds the bytes of a backup's data that restic can lose. Calls run in other threads if the data
+ * can be on a share that hangs.
  */
 import { isDeepStrictEqual } from "node:util";
 import { abortable } from "@/src/base/abortable.ts";
@@ -16,9 +16,10 @@ import {
 import {
   attributeNames,
   attributeValue,
+  hasOnlyAsciiAttributes,
   linkTarget,
 } from "@/src/features/volumes/disks/adapters/path_reads.ts";
-import { MARGIN_MS } from "@/src/features/volumes/disks/adapters/file_systems.ts";
+import { MARGIN_MS, notifies } from "@/src/features/volumes/disks/adapters/file_systems.ts";
 import { type Entry, walk } from "@/src/features/volumes/disks/adapters/walk.ts";
 import type { Changes } from "@/src/features/volumes/freeze/adapters/change_watch.ts";
 import {
@@ -59,7 +60,14 @@ async function findAmong(
 ): Promise<ExactBytes> {
   const finder = new Finder();
   const batch: Listed[] = [];
-  const afterBatch = () => finder.read(batch.splice(0), signal);
+  // A call in this thread is several times faster, and `find` has just brought the inode into memory.
+  const isLocal = source.folders.every(notifies);
+  const mayBeAtRisk = ({ path, type }: Listed): boolean =>
+    !isLocal || type === "l" || !hasOnlyAsciiAttributes(path);
+  const afterBatch = () => {
+    advanced();
+    return finder.read(batch.splice(0).filter(mayBeAtRisk), signal);
+  };
   const roots = outermost(new Set(source.folders.map(bytePath)));
   await walk(roots, { only, afterBatch, signal }, (entry) => batch.push(entry));
   return finder.found;

@@ -1,10 +1,10 @@
 /**
- * Reads links and extended attributes by their byte paths, in other threads. No function throws, or
- * follows a link at the path's end.
+ * Reads links and extended attributes by their byte paths. The asynchronous functions run in other
+ * threads. No function throws, or follows a link at the path's end.
  */
-import { Buffer } from "node:buffer";
+import { Buffer, isAscii } from "node:buffer";
 import type { BytePath } from "./byte_paths.ts";
-import { AT_FDCWD, cText, libcInThread } from "./libc.ts";
+import { AT_FDCWD, cText, libc, libcInThread } from "./libc.ts";
 
 /** The kernel's limit for the target of a link. */
 const MAX_TARGET_BYTES = 4_096;
@@ -23,6 +23,16 @@ async function readBytes(maxBytes: number, read: Read): Promise<BytePath | undef
 export function linkTarget(path: BytePath): Promise<BytePath | undefined> {
   const read: Read = (buffer, size) => libcInThread.readlinkat(AT_FDCWD, cText(path), buffer, size);
   return readBytes(MAX_TARGET_BYTES, read);
+}
+
+/** The buffer of {@link hasOnlyAsciiAttributes}. */
+let nameList: Buffer<ArrayBuffer> | undefined;
+
+/** Whether the names of all attributes are ASCII. This blocks, so the path must be on a local disk. */
+export function hasOnlyAsciiAttributes(path: BytePath): boolean {
+  nameList ??= Buffer.alloc(MAX_ATTRIBUTE_BYTES);
+  const size = libc.llistxattr(cText(path), nameList, BigInt(MAX_ATTRIBUTE_BYTES));
+  return size <= 0 || isAscii(nameList.subarray(0, size));
 }
 
 export async function attributeNames(path: BytePath): Promise<BytePath[]> {
