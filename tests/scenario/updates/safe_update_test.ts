@@ -520,6 +520,6 @@ Deno.test("without the engine's chains, only a restart or a deployment that need
   await assert.rejects(restart("shop_app"), /firewall chains.*systemctl restart docker/);
   const file = shopFile("app:latest", { environment: { MODE: "new" } });
   await assert.rejects(world.deploy(file, { Safe: false }), /firewall chains/);
-  await world.deploy();
+  await world.deploy(shopFile(), { Resolve: "changed" });
   await restart("shop_db");
 });
