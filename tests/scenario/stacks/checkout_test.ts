@@ -307,6 +307,33 @@ Deno.test("a folder that has the newer changes undoes nothing, and an old checko
   assert.doesNotMatch(await world.fleet("up", COPY), /would undo/);
 });
 
+Deno.test("a secret that keeps its updated data is no reason to ask", async () => {
+  await using world = await deployed();
+  await checkOut(world);
+  await world.rotate("secret", "shop_key", "fresh", "ann");
+  world.write({ "app.env": "B=3\n" }, "copy");
+  await world.fleet("up", COPY);
+  world.write({ "app.env": "B=4\n" });
+  assert.doesNotMatch(await world.fleet("up --dry-run"), /would undo/);
+});
+
+Deno.test("another folder's profile is no change of .env", async () => {
+  const file = `${app("env_file: app.env")}  debug: {image: "postgres:17", profiles: [debug]}\n`;
+  await using world = await deployed({ "compose.yaml": file, "app.env": "B=2\n" });
+  await checkOut(world);
+  await world.fleet("up --profile debug", COPY);
+  world.write({ "app.env": "B=3\n" });
+  assert.doesNotMatch(await world.fleet("up --dry-run"), /would undo/);
+});
+
+Deno.test("the plan of up names the flag of up that removes an orphan", async () => {
+  await using world = await deployed({
+    "compose.yaml": `${app("")}  old: {image: "postgres:17"}\n`,
+  });
+  world.write({ "compose.yaml": app("") });
+  assert.match(await world.fleet("up --dry-run"), /shop_old: .* --remove-orphans removes it/);
+});
+
 Deno.test("a folder without a kept deployment is compared with the oldest version", async () => {
   await using world = await deployed();
   world.write(SHOP, "old/shop");

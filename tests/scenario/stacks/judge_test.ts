@@ -209,6 +209,7 @@ Deno.test("judge: fleet up -d fails if a service waits for an unhealthy one", as
   await world.setHealth("unhealthy");
   assert.deepEqual(await world.follow(first), fails(0));
   assert.match(reason(world), /shop_app: it waits for shop_db, which has failed/);
+  assert.doesNotMatch(reason(world), /waiting for/);
 });
 
 Deno.test("judge: others wait for a migration, and fail with it", async () => {

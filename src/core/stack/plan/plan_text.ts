@@ -11,8 +11,9 @@ import { isPlain } from "../../../model/containers/plain.ts";
 /**
  * Describes a deployment plan, with one line per service, per other changed object, and per changed
  * field.
+ * @param pruneFlag the flag with which the person's command removes services
  */
-export function planLines(plan: StackPlan, prune: boolean): string[] {
+export function planLines(plan: StackPlan, prune: boolean, pruneFlag = "--prune"): string[] {
   const lines: string[] = [];
   for (const { Name } of plan.createNetworks) {
     const kept = plan.keptSubnets?.get(Name);
@@ -32,7 +33,7 @@ export function planLines(plan: StackPlan, prune: boolean): string[] {
     lines.push(
       prune
         ? `service ${Spec.Name}: is removed`
-        : `service ${Spec.Name}: is not in the file and stays; --prune removes it`,
+        : `service ${Spec.Name}: is not in the file and stays; ${pruneFlag} removes it`,
     );
   }
   return lines;

@@ -9,8 +9,9 @@ import type { DeployRequest, ShownPlan } from "../../request/request.model.ts";
  */
 export function shownPlan(
   planned: StackPlan,
-  { Prune: prune = false, ShowValues }: Pick<DeployRequest, "Prune" | "ShowValues">,
+  request: Pick<DeployRequest, "Prune" | "ShowValues" | "Selection">,
 ): ShownPlan {
+  const { Prune: prune = false, ShowValues, Selection } = request;
   const plan = ShowValues ? { ...planned, services: planned.services.map(withValues) } : planned;
   const { createNetworks, files, services, gone } = plan;
   const changed = services.filter(({ step }) => step !== "none");
@@ -24,7 +25,7 @@ export function shownPlan(
     ],
     Mounts: Object.fromEntries(services.map((service) => [service.name, sourcesByPath(service)])),
     // `Lines` is the whole plan as text. `Changes` leaves out the services that stay as they are.
-    Lines: planLines(plan, prune),
+    Lines: planLines(plan, prune, Selection && "--remove-orphans"),
     Changes: planLines({ ...plan, services: changed, gone: prune ? gone : [] }, prune),
   };
 }

@@ -1,6 +1,6 @@
 /** Lists the work of others that a deployment would undo. A client asks its person about it. */
 import type { StackPlan } from "@/src/core/stack/plan/plan.ts";
-import { undoneUpdates } from "../../project_files/core/updated_files.ts";
+import { keptSecrets, undoneUpdates } from "../../project_files/core/updated_files.ts";
 import { undoneDeployments } from "../../versions/core/newer_deployments.ts";
 import { textsOf } from "../../versions/core/version_texts.ts";
 import type { CheckContext } from "./check_context.ts";
@@ -38,6 +38,7 @@ function newerDeployments({ view, input, draft }: CheckContext, plan: StackPlan)
     stack,
     folder,
     texts: () => textsOf({ ...source, File: parsed.kept }, contents),
+    keptSecrets: keptSecrets(draft.files),
     dropsEdits: request.DropsEdits === true,
   });
 }

@@ -87,7 +87,9 @@ function withFailedDependents(assessments: readonly Assessment[]): Assessment[] 
     if (Reason && progress.State !== "rolled-back") failed.add(progress.Name);
     const failsOnlyByDependency = Reason && !progress.Reason;
     if (!failsOnlyByDependency) return assessment;
-    return { ...assessment, progress: { ...progress, State: "failed", Reason } };
+    // Its task's message only repeats the wait, with an older state of the dependency.
+    const { Trouble: _, ...rest } = progress;
+    return { ...assessment, progress: { ...rest, State: "failed", Reason } };
   });
 }
 

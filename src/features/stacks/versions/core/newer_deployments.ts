@@ -20,6 +20,8 @@ interface NextDeployment {
   readonly folder: SentFolder;
   /** Reads the files that the folder has now. */
   readonly texts: () => Texts;
+  /** The secrets that keep their data, whatever the folder's files have. */
+  readonly keptSecrets: readonly string[];
   /** Set if the person has already agreed to undo the edits in the cluster. */
   readonly dropsEdits: boolean;
 }
@@ -37,7 +39,7 @@ export function undoneDeployments(view: View, next: NextDeployment): string[] {
     textsOfVersion(view, known),
     textsOfVersion(view, foreign.at(-1)!),
     next.texts(),
-  );
+  ).filter((name) => !next.keptSecrets.some((secret) => name === `secret ${secret}`));
   if (undone.length === 0) return [];
   const sentences: string[] = [];
   let before = textsOfVersion(view, known);

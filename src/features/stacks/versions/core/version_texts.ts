@@ -20,7 +20,9 @@ interface Contents {
 const decoded = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
 
 export function textsOf({ File, Project }: Source, { mounts, files }: Contents): Texts {
-  const variables = (Project?.Variables ?? []).map(({ Name, Value }) => `${Name}=${Value}`);
+  // A deployment without a profile leaves that profile's services as they are.
+  const variables = (Project?.Variables ?? []).filter(({ Name }) => Name !== "COMPOSE_PROFILES")
+    .map(({ Name, Value }) => `${Name}=${Value}`);
   const texts = new Map([["the compose file", File], [".env", variables.join("\n")]]);
   for (const { Name, Value = "" } of Project?.Files ?? []) texts.set(Name, Value);
   for (const { relative, packed } of mounts) {
