@@ -22,7 +22,7 @@ function packedSite(letter: string): string {
 async function up(cluster: CliCluster, key: string, site: string) {
   const files = { "compose.yaml": COMPOSE, "/work/key.txt": key.repeat(LARGE) };
   const env = Object.assign(new FakeEnvironment({ files }), {
-    examinePath: () => Promise.resolve({ state: "filled", packed: packedSite(site) }),
+    examinePath: () => Promise.resolve({ state: "filled" as const, packed: packedSite(site) }),
   });
   const earlier = cluster.agent.requests.length;
   assert.equal(await runCli(["-H", cluster.agent.host, "up", "-d"], env), 0, env.err.text);

@@ -45,6 +45,7 @@ class Leader implements Disposable {
       })
     );
     const logger = {
+      ...silentLogger,
       log: (level: string, text: string) => level === "error" && leader.errors.push(text),
     };
     const loops = [
