@@ -3,7 +3,7 @@ import type { View } from "../../model/view.ts";
 import { DATA_MOVES, isEvicted, type Task } from "../../model/tasks/task.ts";
 import { modeOf, replicasOf, type Service } from "../../model/services/service.ts";
 import { compareStates } from "../../model/tasks/task_state.ts";
-import { isUp, withCrashes } from "../../model/tasks/task_restarts.ts";
+import { isUp, withCrashes, withoutTaskWord } from "../../model/tasks/task_restarts.ts";
 import { isStoppedAtEngine } from "../../model/containers/engine_stop.ts";
 
 /** A slot that failed within `SERIES_MS` has recovered when its task has run for `STEADY_MS`. */
@@ -73,3 +73,10 @@ export function failures(view: View, { ID, Spec }: Service, nowMs: number): Task
   // Failed tasks beyond the number of missing replicas are left over from before a scale-down.
   return [...found, ...ended.slice(0, Math.max(0, replicas - alive))];
 }
+
+const NAMED_REASONS = 3;
+
+export const reasonOf = ({ Status }: Task): string =>
+  withoutTaskWord(Status.Err || Status.Message || Status.State);
+export const reasonsOf = (tasks: readonly Task[]): string =>
+  [...new Set(tasks.map(reasonOf))].sort().slice(0, NAMED_REASONS).join("; ");

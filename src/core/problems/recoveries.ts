@@ -5,7 +5,7 @@ import type { View } from "../../model/view.ts";
 import { serviceOfSlot, STACK_LABEL } from "../data/location/task_data.ts";
 import { awaitedNodes } from "./absent_nodes.ts";
 import { isWanted, sinceMs } from "./failures.ts";
-import { PENDING_MS } from "./services.ts";
+import { PENDING_MS } from "./service_waits.ts";
 
 /** The best way out for each app whose tasks wait for lost data. */
 export function recoveries(view: View, nowMs: number): Recovery[] {
