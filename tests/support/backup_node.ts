@@ -1,5 +1,6 @@
 /** A node with a real restic repository, for the tests of backups. */
-import { type EngineApi, type EngineCall, EngineError } from "@/src/adapters/docker/engine.ts";
+import type { EngineApi, EngineCall } from "@/src/adapters/docker/engine.ts";
+import { EngineError } from "@/src/adapters/docker/engine_error.ts";
 import { silentLogger } from "@/src/base/log.ts";
 import { NodeBackups } from "@/src/features/backups/node_backups.adapters.ts";
 import { NodeVolumes } from "@/src/features/volumes/node_volumes/node_volumes.adapters.ts";

@@ -1,4 +1,5 @@
-import { type EngineApi, type EngineCall, EngineError } from "@/src/adapters/docker/engine.ts";
+import type { EngineApi, EngineCall } from "@/src/adapters/docker/engine.ts";
+import { EngineError } from "@/src/adapters/docker/engine_error.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { type CreateBody, FakeContainer } from "./fake_container.ts";
 

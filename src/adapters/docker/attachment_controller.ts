@@ -9,7 +9,8 @@ import { FleetError, messageOf } from "../../base/errors.ts";
 import { ATTACHMENT_LABEL } from "../../model/networks/network.ts";
 import type { Task } from "../../model/tasks/task.ts";
 import type { ContainerParts } from "./container_parts.ts";
-import { EngineError, engineFind, engineGet, filtersQuery } from "./engine.ts";
+import { engineFind, engineGet, filtersQuery } from "./engine.ts";
+import { EngineError } from "./engine_error.ts";
 import { connect } from "./connections.ts";
 import type { Inspection } from "./inspection.ts";
 

@@ -4,7 +4,7 @@ import { makeTask } from "@/tests/support/make_task.ts";
 import { TemporaryError } from "../../core/task/controller.ts";
 import { ATTACHMENT_LABEL } from "../../model/networks/network.ts";
 import { AttachmentController } from "./attachment_controller.ts";
-import { EngineError } from "./engine.ts";
+import { EngineError } from "./engine_error.ts";
 
 const DAY_MS = 24 * 3600 * 1000;
 

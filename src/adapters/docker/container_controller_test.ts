@@ -9,7 +9,7 @@ import { settingLabels } from "../../model/containers/container_settings.ts";
 import { RULES_LABEL } from "../../model/stacks/compose_labels.ts";
 import { HIDDEN } from "../../model/access/hidden_values.ts";
 import { exitOf } from "./container_facts.ts";
-import { EngineError } from "./engine.ts";
+import { EngineError } from "./engine_error.ts";
 import { DockerExecutor } from "./executor.ts";
 import { TaskFiles } from "./task_files.ts";
 import { needing } from "@/tests/support/needs.ts";

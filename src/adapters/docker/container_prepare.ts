@@ -12,12 +12,12 @@ import { containerRequest } from "./container_request.ts";
 import {
   type EngineApi,
   engineCall,
-  EngineError,
   engineFind,
   engineJson,
   takesAllNetworks,
   tolerateGone,
 } from "./engine.ts";
+import { EngineError } from "./engine_error.ts";
 import { checkFirstPorts } from "./host_ports.ts";
 import type { Inspection } from "./inspection.ts";
 import { withOwners } from "./joined_containers.ts";

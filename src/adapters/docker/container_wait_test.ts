@@ -5,7 +5,7 @@ import { until } from "@/tests/support/until.ts";
 import { silentLogger } from "../../base/log.ts";
 import type { TaskFacts } from "../../core/task/controller.ts";
 import type { Task } from "../../model/tasks/task.ts";
-import { EngineError } from "./engine.ts";
+import { EngineError } from "./engine_error.ts";
 import { DockerExecutor } from "./executor.ts";
 import { TaskFiles } from "./task_files.ts";
 import { noteFreeze } from "./freeze_times.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { makeTask } from "@/tests/support/make_task.ts";
 import { step } from "../../core/task/step.ts";
-import { EngineError } from "./engine.ts";
+import { EngineError } from "./engine_error.ts";
 import { PullError } from "./engine_pulls.ts";
 
 async function faultOf(State: "preparing" | "starting", error: Error) {

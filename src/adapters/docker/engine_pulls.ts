@@ -2,7 +2,8 @@
 import { messageOf, withCause } from "../../base/errors.ts";
 import { type PullProblem, pullProblem } from "../../model/images/pull_problem.ts";
 import { registryOf } from "../../model/images/registry_login.ts";
-import { type EngineApi, EngineError, engineFault, engineFind, jsonLines } from "./engine.ts";
+import { type EngineApi, engineFind, jsonLines } from "./engine.ts";
+import { EngineError, engineFault } from "./engine_error.ts";
 import { clusterImage } from "../../model/images/cluster_image.ts";
 import type { ContainerSettings } from "../../model/containers/container_settings.ts";
 import { StartError } from "../../core/task/controller.ts";

@@ -5,7 +5,7 @@ import { makeTask } from "@/tests/support/make_task.ts";
 import { ManualClock } from "@/tests/support/manual_clock.ts";
 import { SETTING_PREFIX } from "../../model/containers/container_settings.ts";
 import { pack, partTarget } from "../../model/project_files/packed_files.ts";
-import { EngineError } from "./engine.ts";
+import { EngineError } from "./engine_error.ts";
 import { ContainerEvents } from "./events.ts";
 import { DockerExecutor } from "./executor.ts";
 import { ProjectMounts } from "./project_mounts.ts";

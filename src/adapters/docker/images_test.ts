@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { FakeEngine } from "@/tests/support/fake_engine.ts";
-import { EngineError } from "./engine.ts";
+import { EngineError } from "./engine_error.ts";
 import { pullProblem } from "../../model/images/pull_problem.ts";
 import { Images } from "./images.ts";
 import { PullError, splitTag } from "./engine_pulls.ts";

@@ -1,12 +1,6 @@
 /** The engine's default log driver, `json-file`, never rotates unless it gets a limit. */
-import {
-  type EngineApi,
-  engineCall,
-  EngineError,
-  engineGet,
-  engineJson,
-  tolerateGone,
-} from "./engine.ts";
+import { type EngineApi, engineCall, engineGet, engineJson, tolerateGone } from "./engine.ts";
+import { EngineError } from "./engine_error.ts";
 
 const JSON_FILE = "json-file";
 /** With a single file, the engine would drop the whole log at each rotation. */

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { type EngineApi, EngineError } from "./engine.ts";
+import type { EngineApi } from "./engine.ts";
+import { EngineError } from "./engine_error.ts";
 import { limited, LogLimit } from "./log_limit.ts";
 
 const PLAIN = { Type: "json-file", Config: {} };

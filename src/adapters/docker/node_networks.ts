@@ -7,7 +7,8 @@ import {
 } from "../../model/networks/network.ts";
 import { isExternal, LAN_DRIVERS } from "../../model/networks/node_networks.ts";
 import type { Task } from "../../model/tasks/task.ts";
-import { type EngineApi, engineCall, EngineError, engineGet, filtersQuery } from "./engine.ts";
+import { type EngineApi, engineCall, engineGet, filtersQuery } from "./engine.ts";
+import { EngineError } from "./engine_error.ts";
 import type { OverlaySupport } from "../../model/nodes/node.ts";
 import { withCause } from "../../base/errors.ts";
 

@@ -10,12 +10,12 @@ import { syncDirectory } from "../host/replace_file.ts";
 import {
   type EngineApi,
   engineCall,
-  EngineError,
   engineFind,
   engineGet,
   engineJson,
   filtersQuery,
 } from "./engine.ts";
+import { EngineError } from "./engine_error.ts";
 import type { ListedContainer } from "./inspection.ts";
 import { LABEL } from "./labels.ts";
 import { hasInheritedLabels } from "./strays.ts";

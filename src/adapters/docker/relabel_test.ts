@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { ANONYMOUS_LABEL } from "../../model/stacks/compose_labels.ts";
-import { type EngineApi, type EngineCall, EngineError } from "./engine.ts";
+import type { EngineApi, EngineCall } from "./engine.ts";
+import { EngineError } from "./engine_error.ts";
 import { LABEL } from "./labels.ts";
 import { inPlace, relabel, watchFolders } from "./relabel.ts";
 

@@ -1,6 +1,7 @@
 import { silentLogger } from "../../base/log.ts";
 import { attachmentIds } from "../../model/networks/network.ts";
-import { type EngineApi, engineCall, EngineError, engineGet } from "./engine.ts";
+import { type EngineApi, engineCall, engineGet } from "./engine.ts";
+import { EngineError } from "./engine_error.ts";
 import { ContainerEvents } from "./events.ts";
 
 /** Events that signal that a container has started or stopped. */

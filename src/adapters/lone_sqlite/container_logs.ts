@@ -2,7 +2,8 @@
 import { basename, dirname } from "node:path";
 import { concatBytes } from "../../base/concat_bytes.ts";
 import { readTar, type TarHeader, toTarPath, writeTar } from "../../base/tar_stream.ts";
-import { type EngineApi, engineCall, EngineError } from "../docker/engine.ts";
+import { type EngineApi, engineCall } from "../docker/engine.ts";
+import { EngineError } from "../docker/engine_error.ts";
 import type { LoneMount } from "./lone_mounts.ts";
 
 /** SQLite makes the `-shm` file anew from the log. */

@@ -1,5 +1,6 @@
 import { macOf, withoutLength } from "../../model/networks/network.ts";
-import { type EngineApi, EngineError, engineGet } from "../docker/engine.ts";
+import { type EngineApi, engineGet } from "../docker/engine.ts";
+import { EngineError } from "../docker/engine_error.ts";
 import { runTool } from "./run_tool.ts";
 import { Veths } from "./veths.ts";
 import type { Inspection } from "../docker/inspection.ts";

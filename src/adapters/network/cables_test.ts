@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { type EngineApi, EngineError } from "../docker/engine.ts";
+import type { EngineApi } from "../docker/engine.ts";
+import { EngineError } from "../docker/engine_error.ts";
 import { cablesOf } from "./cables.ts";
 import { Veths } from "./veths.ts";
 

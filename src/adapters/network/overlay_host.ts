@@ -10,7 +10,8 @@ import {
   OPTION,
   type ShownNetwork,
 } from "../../model/networks/network.ts";
-import { type EngineApi, engineCall, EngineError, engineGet } from "../docker/engine.ts";
+import { type EngineApi, engineCall, engineGet } from "../docker/engine.ts";
+import { EngineError } from "../docker/engine_error.ts";
 import { taskPorts } from "../docker/host_ports.ts";
 import { closeEchoes } from "../health/paths.ts";
 import { refreshOpenings } from "../wireguard/firewall.ts";

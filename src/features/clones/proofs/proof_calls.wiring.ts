@@ -1,5 +1,5 @@
 /** A node's handlers for the leader's calls during a proof (`proof_calls.model.ts`). */
-import { EngineError } from "@/src/adapters/docker/engine.ts";
+import { EngineError } from "@/src/adapters/docker/engine_error.ts";
 import { failureOf } from "@/src/adapters/docker/run_in_container.ts";
 import { Reader } from "@/src/adapters/reader/reader.ts";
 import { messageOf } from "@/src/base/errors.ts";

@@ -1,9 +1,5 @@
-import {
-  type EngineApi,
-  engineCall,
-  EngineError,
-  jsonLines,
-} from "@/src/adapters/docker/engine.ts";
+import { type EngineApi, engineCall, jsonLines } from "@/src/adapters/docker/engine.ts";
+import { EngineError } from "@/src/adapters/docker/engine_error.ts";
 import { IMAGE_REGISTRY } from "@/src/model/images/cluster_image.ts";
 
 /** A place in the cluster's registry. */

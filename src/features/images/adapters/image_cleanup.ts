@@ -9,11 +9,10 @@ import {
 import {
   type EngineApi,
   engineCall,
-  EngineError,
   engineGet,
   filtersQuery,
-  isDiskFull,
 } from "@/src/adapters/docker/engine.ts";
+import { EngineError, isDiskFull } from "@/src/adapters/docker/engine_error.ts";
 import { type EngineFolders, imageFolder } from "@/src/adapters/docker/image_folder.ts";
 import { type EngineEvent, followEvents } from "@/src/adapters/docker/event_stream.ts";
 

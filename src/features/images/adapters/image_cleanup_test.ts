@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { type EngineApi, EngineError } from "@/src/adapters/docker/engine.ts";
+import type { EngineApi } from "@/src/adapters/docker/engine.ts";
+import { EngineError } from "@/src/adapters/docker/engine_error.ts";
 import { cleanImages } from "./image_cleanup.ts";
 
 const GB = 1e9;

@@ -1,10 +1,6 @@
 /** Finds out whether an empty machine could pull an image. */
-import {
-  type EngineApi,
-  engineCall,
-  EngineError,
-  engineFind,
-} from "@/src/adapters/docker/engine.ts";
+import { type EngineApi, engineCall, engineFind } from "@/src/adapters/docker/engine.ts";
+import { EngineError } from "@/src/adapters/docker/engine_error.ts";
 import { openPublic } from "@/src/adapters/registry/public_registry.ts";
 import { isImageReference } from "@/src/model/images/image_reference.ts";
 import { FleetError, kindOf } from "@/src/base/errors.ts";

@@ -1,10 +1,6 @@
 /** Answers a manager's question whether this node can get an image, and which volumes it declares. */
-import {
-  type EngineApi,
-  EngineError,
-  engineFind,
-  engineGet,
-} from "@/src/adapters/docker/engine.ts";
+import { type EngineApi, engineFind, engineGet } from "@/src/adapters/docker/engine.ts";
+import { EngineError } from "@/src/adapters/docker/engine_error.ts";
 import { FleetError } from "@/src/base/errors.ts";
 import { copyOf } from "@/src/model/images/cluster_image.ts";
 import { digestIn } from "@/src/model/images/image_digest.ts";

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { type EngineApi, EngineError } from "@/src/adapters/docker/engine.ts";
+import type { EngineApi } from "@/src/adapters/docker/engine.ts";
+import { EngineError } from "@/src/adapters/docker/engine_error.ts";
 import type { Logger } from "@/src/base/log.ts";
 import { NodeVolumes } from "./node_volumes.adapters.ts";
 import { needing } from "@/tests/support/needs.ts";

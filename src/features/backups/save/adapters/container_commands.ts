@@ -4,7 +4,8 @@ import { FleetError } from "@/src/base/errors.ts";
 import { shellWords } from "@/src/base/shell_words.ts";
 import { type CommandMoment, commandsAt, type ContainerCommand } from "../backup_labels.model.ts";
 import { listAmong } from "@/src/adapters/docker/container_lists.ts";
-import { type EngineApi, EngineError, engineGet } from "@/src/adapters/docker/engine.ts";
+import { type EngineApi, engineGet } from "@/src/adapters/docker/engine.ts";
+import { EngineError } from "@/src/adapters/docker/engine_error.ts";
 import type { Inspection } from "@/src/adapters/docker/inspection.ts";
 import { failureOf } from "@/src/adapters/docker/run_in_container.ts";
 

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { type EngineApi, EngineError } from "@/src/adapters/docker/engine.ts";
+import type { EngineApi } from "@/src/adapters/docker/engine.ts";
+import { EngineError } from "@/src/adapters/docker/engine_error.ts";
 import { runCommands } from "./container_commands.ts";
 
 /** Runs a backup's command in a container that is thawed after it was seen as paused once. */

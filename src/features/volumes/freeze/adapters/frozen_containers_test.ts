@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { ManualClock } from "@/tests/support/manual_clock.ts";
 import { silentLogger } from "@/src/base/log.ts";
-import { type EngineApi, EngineError } from "@/src/adapters/docker/engine.ts";
+import type { EngineApi } from "@/src/adapters/docker/engine.ts";
+import { EngineError } from "@/src/adapters/docker/engine_error.ts";
 import { EngineVolumes } from "../../inventory/adapters/engine_volumes.ts";
 import { FrozenContainers } from "./frozen_containers.ts";
 import { watchFreezes } from "@/src/adapters/docker/freeze_times.ts";

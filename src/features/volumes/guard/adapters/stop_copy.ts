@@ -2,12 +2,8 @@
  * Ends one "copy": a container that Docker Compose has made for a service that already runs as a
  * task, and that writes to the task's data.
  */
-import {
-  type EngineApi,
-  engineCall,
-  EngineError,
-  tolerateGone,
-} from "@/src/adapters/docker/engine.ts";
+import { type EngineApi, engineCall, tolerateGone } from "@/src/adapters/docker/engine.ts";
+import { EngineError } from "@/src/adapters/docker/engine_error.ts";
 import { timeMs } from "@/src/model/meta.ts";
 import type { StoppedCopy } from "@/src/model/nodes/node.ts";
 import type { Inspected } from "../../inventory/adapters/strangers.ts";

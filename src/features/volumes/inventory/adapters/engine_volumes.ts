@@ -11,12 +11,12 @@ import { isAnonymous, isVolumeName } from "@/src/model/data/volume.ts";
 import {
   type EngineApi,
   engineCall,
-  EngineError,
   engineFind,
   engineGet,
   engineJson,
   filtersQuery,
 } from "@/src/adapters/docker/engine.ts";
+import { EngineError } from "@/src/adapters/docker/engine_error.ts";
 import type { Inspection, ListedContainer } from "@/src/adapters/docker/inspection.ts";
 import { engineRoot } from "@/src/adapters/docker/event_stream.ts";
 import { LABEL } from "@/src/adapters/docker/labels.ts";
