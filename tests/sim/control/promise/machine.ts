@@ -73,6 +73,8 @@ export class Machine {
   aheadMs = 0;
   /** Set while every access to its data fails. */
   hasDeadDisk = false;
+  /** The ids of the starting tasks whose disk still worked when the engine was asked. */
+  readonly #checkedInTime = new Set<string>();
   /** The data of safe updates' checkpoints, by `TIME NAME`. */
   readonly checkpoints = new Map<string, History>();
   /** The names of the data that moves have left behind. */
@@ -185,6 +187,12 @@ export class Machine {
       await prepare(task, signal);
       for (const { name } of mountsOf(task.Spec)) if (!isPath(name)) disk.ensureDir(name);
     };
+    const start = executor.beforeStart;
+    executor.beforeStart = (task, signal) => {
+      if (this.hasDeadDisk) this.#checkedInTime.delete(task.ID);
+      else this.#checkedInTime.add(task.ID);
+      return start(task, signal);
+    };
     executor.beforeStop = async ({ ID }, signal, graceMs = Infinity) => {
       if (!disk.programs.has(ID)) return;
       await sleep(time, Math.min(graceMs, random.float() * MAX_STOP_MS), signal);
@@ -196,6 +204,9 @@ export class Machine {
   #run(task: Task): void {
     const { disk, executor, world } = this;
     if (!this.hasPower) return;
+    // No check can foresee a disk that dies within the engine's start. The program writes nothing.
+    const isUnlucky = this.#checkedInTime.delete(task.ID) && this.hasDeadDisk;
+    if (isUnlucky && mountsOf(task.Spec).length > 0) return;
     const service = task.ServiceAnnotations!.Name!;
     const program: Program = {
       task,
