@@ -20,7 +20,7 @@ export const verb = defineVerb({
       .ignored("-t, --tty")
       .examples("fleet compose exec web sh", "fleet compose exec -T db pg_dump shop >shop.sql"),
   async run(context, [key = "", ...words], flags) {
-    const { client, env } = context;
+    const { env } = context;
     const command = words[0] === "--" ? words.slice(1) : words;
     if (command.length === 0) throw new FleetError("invalid", "name the command to run");
     const project = await openProject(context, [key], { namesOnly: true });

@@ -9,7 +9,7 @@ import { isUp } from "../tasks/task_restarts.ts";
 const SHORT_ID = 12;
 
 export const isPausedAtEngine = ({ DesiredState, Status }: Task): boolean =>
-  DesiredState !== "shutdown" && isUp(Status) && Status.ContainerStatus?.IsPaused === true;
+  Status.ContainerStatus?.IsPaused === true && DesiredState !== "shutdown" && isUp(Status);
 
 /** The command that resumes the task's container, and all others of its stack. */
 export function unpauseCommand({ ServiceAnnotations, Status }: Task): string {
