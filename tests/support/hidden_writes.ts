@@ -1,6 +1,6 @@
 /** Writes that change a file's content after its stamp was taken, and leave the stamp as it was. */
 import { must } from "@/src/adapters/lab_hosts/process.ts";
-import { addDisk } from "./loop_disks.ts";
+import { addDisk, RENEW_IMAGE } from "./loop_disks.ts";
 import { until } from "./until.ts";
 
 const OLD_TEXT = "the old content";
@@ -34,7 +34,8 @@ with open(sys.argv[1] + ".img", "r+b") as image:
 /** The disk comes back with the data of a write and without its ctime, as after a pulled cable. */
 const lostTime: HiddenWrite = async ({ disk }, read) => {
   await read();
-  const script = 'umount --lazy "$0"; python3 -c "$1" "$0"; mount -o loop "$0.img" "$0"';
+  const script = `umount --lazy "$0"; ${RENEW_IMAGE}
+    python3 -c "$1" "$0"; mount -o loop "$0.img" "$0"`;
   await must(["sh", "-ec", script, disk, REWRITE_IMAGE]);
 };
 

@@ -6,6 +6,12 @@ import { until } from "./until.ts";
 
 const MOUNT = 'mount -o loop "$0.img" "$0"';
 
+/**
+ * Follows an unmount. A mount namespace of another test can keep the old mounting alive, and `mount`
+ * would return to that one with its cache, unless the image is a new file.
+ */
+export const RENEW_IMAGE = 'cp "$0.img" "$0.new"; mv "$0.new" "$0.img"';
+
 /** Mounts a new disk on the folder, and returns the folder. */
 export async function addDisk(folder: string): Promise<string> {
   await must(["sh", "-ec", `mkdir -p "$0"; mkfs.ext4 -q "$0.img" 32M; ${MOUNT}`, folder]);
@@ -27,7 +33,7 @@ export async function stopDisk(folder: string): Promise<void> {
 export async function pullDisk(folder: string): Promise<void> {
   await stopDisk(folder);
   await until("the disk is free", () => must(["umount", folder]).then(() => true, () => false));
-  await must(["sh", "-ec", MOUNT, folder]);
+  await must(["sh", "-ec", `${RENEW_IMAGE}; ${MOUNT}`, folder]);
 }
 
 export interface ThinDisk extends AsyncDisposable {
