@@ -1,4 +1,5 @@
 /** Connects a running container again after `docker network disconnect`. */
+import { pause } from "../../base/abortable.ts";
 import { messageOf, withCause } from "../../base/errors.ts";
 import { TemporaryError } from "../../core/task/controller.ts";
 import { isExternal } from "../../model/networks/node_networks.ts";
@@ -9,6 +10,8 @@ import { hasEnded, type Inspection } from "./inspection.ts";
 import type { TaskContainer } from "./task_container.ts";
 
 const DEFAULT_BRIDGE = "bridge";
+/** A script disconnects a container and connects it again to give it an alias, and must not fail. */
+const GRACE_MS = 1_000;
 const ALREADY_CONNECTED = /already (exists in|attached to) network/;
 
 /**
@@ -38,6 +41,7 @@ export async function regainNetworks(
   signal: AbortSignal,
 ): Promise<string | undefined> {
   const { task, parts } = container;
+  await pause(GRACE_MS, signal);
   // To drop an alias, the agent itself disconnects the container and connects it again.
   await parts.aliases?.settled(task.ID);
   const found = await inspectNow(container, signal);

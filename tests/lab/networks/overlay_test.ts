@@ -398,7 +398,9 @@ Deno.test("overlay networks connect containers of several hosts", async (t) => {
       const pid = Number(await docker("inspect", "--format", "{{.State.Pid}}", id));
       const mac = keepMac && await readMac(lab.host(host), { pid, address });
       await docker("network", "disconnect", "back", id);
-      await docker("network", "connect", "--ip", address, "back", id);
+      // On a busy machine, the agent can connect the container first.
+      await docker("network", "connect", "--ip", address, "back", id)
+        .catch((error) => assert.match(error.message, /already exists in network/));
       if (mac) await setMac(lab.host(host), { pid, address }, mac);
       return address;
     };
