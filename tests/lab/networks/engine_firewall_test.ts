@@ -8,7 +8,7 @@ import { inNetworkNamespace } from "../support/in_namespace.ts";
 const PROGRAM = `
 const { OverlayHost } = await import(Deno.args[0]);
 const { EngineError } = await import(
-  Deno.args[0].replace("network/overlay_host.ts", "docker/engine.ts"),
+  Deno.args[0].replace("network/overlay_host.ts", "docker/engine_error.ts"),
 );
 const run = async (line) => {
   const { success } = await new Deno.Command("sh", { args: ["-c", line] }).output();

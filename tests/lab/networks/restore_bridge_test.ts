@@ -11,7 +11,7 @@ import { inNetworkNamespace } from "../support/in_namespace.ts";
  */
 const PROGRAM = `
 const { restoreBridge } = await import(Deno.args[0]);
-const { EngineError } = await import(new URL("../docker/engine.ts", "file://" + Deno.args[0]).href);
+const { EngineError } = await import(new URL("../docker/engine_error.ts", "file://" + Deno.args[0]).href);
 const run = async (line) => {
   const [command, ...args] = line.split(" ");
   const { success, stdout, stderr } = await new Deno.Command(command, { args }).output();
