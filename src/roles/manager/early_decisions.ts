@@ -1,4 +1,5 @@
 /** Lets idle control loops decide on an entry before it is proposed. DESIGN.md has the rules. */
+import type { Clock } from "../../base/clock.ts";
 import { kindOf } from "../../base/errors.ts";
 import { encodeChanges } from "../../core/store/codec.ts";
 import { NextEntry, oppositeOf } from "../../core/store/next_entry.ts";
@@ -11,13 +12,23 @@ const MAX_ROUNDS = 6;
 const MAX_KEYS = 64;
 /** A larger entry costs little beside its changes, so it gets no further steps. */
 const MAX_STEP_CHANGES = 400;
+/**
+ * Early decisions repeat a part of the loops' work, so they get only this share of the leader's
+ * time. A quiet leader saves up to `MAX_SAVED_MS`, which is enough for a command.
+ */
+const TIME_SHARE = 0.02;
+const MAX_SAVED_MS = 100;
 
 export class EarlyDecisions {
   readonly #store: View;
+  readonly #clock: Clock;
   readonly #loops = new Set<EarlyLoop>();
+  /** The monotonic time at which the share will have paid for the decisions so far. */
+  #paidAtMs = -Infinity;
 
-  constructor(store: View) {
+  constructor(store: View, clock: Clock) {
     this.#store = store;
+    this.#clock = clock;
   }
 
   /** The returned function removes the loop. */
@@ -34,7 +45,9 @@ export class EarlyDecisions {
   ): Promise<unknown> {
     const loops = [...this.#loops].filter((loop) => loop.isIdle());
     const isFollowed = (change: Change) => loops.some((loop) => follows(loop, change));
-    if (!written.changes.some(isFollowed)) return propose(written.bytes);
+    const beganMs = this.#clock.monotonic();
+    const hasTime = this.#paidAtMs - beganMs < MAX_SAVED_MS / TIME_SHARE;
+    if (!hasTime || !written.changes.some(isFollowed)) return propose(written.bytes);
     const entry = new NextEntry(this.#store, nowMs, written.bytes);
     const turns = loops.map((loop) => new EarlyTurns(loop, entry));
     for (let round = 0; round < MAX_ROUNDS; round++) {
@@ -45,6 +58,8 @@ export class EarlyDecisions {
     for (const turn of turns) turn.takeBack(this.#store);
     const hasGrown = entry.applied.length > written.changes.length;
     const whole = hasGrown ? encodeIfFits(entry) : undefined;
+    const tookMs = this.#clock.monotonic() - beganMs;
+    this.#paidAtMs = Math.max(this.#paidAtMs, beganMs) + tookMs / TIME_SHARE;
     const stored = propose(whole ?? written.bytes);
     for (const turn of turns) turn.holdLoop(stored, { isInEntry: whole !== undefined });
     return stored;

@@ -72,7 +72,7 @@ class Leader implements Disposable {
 
   async pass(ms: number): Promise<void> {
     await setImmediate();
-    this.clock.advance(ms);
+    await this.clock.advance(ms);
     await setImmediate();
   }
 
@@ -172,6 +172,27 @@ Deno.test("a service with many replicas is left to the loops' own passes", async
   assert.ok(decodeChanges(leader.proposed[0]!.data).every(({ table }) => table !== "task"));
   await leader.commitAll();
   assert.equal(leader.cluster.tasks().length, 500);
+});
+
+Deno.test("a leader that has used up its time for early decisions makes none for a while", async () => {
+  let slowMs = 0;
+  using leader: Leader = await Leader.start({
+    name: "slow",
+    decidesEarly: true,
+    allKeys: () => [],
+    keysOf: () => ["key"],
+    reconcile() {
+      leader.clock.work(slowMs);
+      slowMs = 0;
+      return { changes: [] };
+    },
+  });
+  const entriesFor = (name: string) => (void leader.create(name), leader.commitAll());
+  slowMs = 200;
+  assert.equal(await entriesFor("first"), 1);
+  assert.ok(await entriesFor("second") > 1);
+  await leader.pass(10_000);
+  assert.equal(await entriesFor("third"), 1);
 });
 
 Deno.test("a reconciler's failure ends its loop, and not the request", async () => {

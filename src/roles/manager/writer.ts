@@ -84,7 +84,7 @@ export class Writer {
       defer?: (fn: () => void) => void;
     },
   ) {
-    this.early = new EarlyDecisions(options.store);
+    this.early = new EarlyDecisions(options.store, options.clock);
     this.#store = options.store;
     this.#proposer = options.proposer;
     this.#clock = options.clock;
