@@ -1,7 +1,7 @@
 /** The errors that the engine answers, and the causes that fleet reads from their messages. */
 import { StartError } from "../../core/task/controller.ts";
 import type { Fault } from "../../model/tasks/task.ts";
-import { ENGINE_RULES, lostChainsText } from "../../model/networks/network_problem.ts";
+import { ENGINE_RULES, lostChainsText } from "../../model/networks/engine_rules.ts";
 
 /** An error response of the engine, with the engine's own message unless that hides the cause. */
 export class EngineError extends StartError {

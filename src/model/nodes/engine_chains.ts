@@ -6,7 +6,7 @@ import { FleetError } from "../../base/errors.ts";
 import { runPool } from "../../base/worker_pool.ts";
 import { callNode, type NodeLink, type RequestLink } from "../calls/call_node.ts";
 import { KERNEL_CALLS } from "../calls/kernel_calls.ts";
-import { ENGINE_RULES, lostChainsText } from "../networks/network_problem.ts";
+import { ENGINE_RULES, lostChainsText } from "../networks/engine_rules.ts";
 import { enginePorts } from "../ports/publishing.ts";
 import type { Task } from "../tasks/task.ts";
 import { isUp } from "../tasks/task_restarts.ts";

@@ -33,7 +33,7 @@ Deno.test("kept containers", async (t) => {
     const states = () => sh("fleet compose ps -a --format '{{.Service}} {{.State}}'");
     const inApp = (command: string) => sh(`fleet compose exec -T app ${command}`);
     let runs = 0;
-    const hasRunAgain = async () => {
+    const hasOneMoreRow = async () => {
       runs++;
       const count = "sqlite3 -readonly /data/app.db 'select count(*) from rows'";
       await until(
@@ -41,6 +41,9 @@ Deno.test("kept containers", async (t) => {
         async () => await inApp(count).catch(() => "") === `${runs}`,
         WAIT_MS,
       );
+    };
+    const hasRunAgain = async () => {
+      await hasOneMoreRow();
       assert.equal(await ids(), first);
     };
     await loadToolsImage(h1);
@@ -96,10 +99,13 @@ Deno.test("kept containers", async (t) => {
       assert.notEqual((await h1.try("fleet compose start app", { cwd })).code, 0);
       await sh("mv elsewhere.db app.db");
       await hasRunAgain();
-      await sh("fleet compose stop app; mv app.conf elsewhere.conf");
-      assert.notEqual((await h1.try("fleet compose start app", { cwd })).code, 0);
+    });
+
+    await t.step("a missing file gives way to its copy, and no row is lost", async () => {
+      await sh("fleet compose stop app; mv app.conf elsewhere.conf; fleet compose start app");
+      await hasOneMoreRow();
+      assert.equal(await inApp("cat /etc/app.conf"), await sh("cat elsewhere.conf"));
       await sh("mv elsewhere.conf app.conf");
-      await hasRunAgain();
     });
 
     await t.step("failed hooks fail their commands", async () => {

@@ -2,7 +2,7 @@
 import { humanDuration } from "@/src/base/duration.ts";
 import { isInstallCommand } from "@/src/base/programs.ts";
 import type { UsedDisk } from "@/src/model/nodes/disk_use.ts";
-import { ENGINE_RULES } from "@/src/model/networks/network_problem.ts";
+import { ENGINE_RULES } from "@/src/model/networks/engine_rules.ts";
 import type { Freeze, Health, Lacking } from "@/src/model/nodes/node_health.ts";
 import { UNFIT_ENGINES } from "@/src/model/nodes/unfit_engines.ts";
 import { ownValue } from "@/src/base/own_value.ts";
