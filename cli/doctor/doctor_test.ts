@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { ENGINE_RULES } from "@/src/model/networks/network_problem.ts";
+import { ENGINE_RULES } from "@/src/model/networks/engine_rules.ts";
 import type { Health } from "@/src/model/nodes/node_health.ts";
 import { FakeAgent } from "../testing/fake_agent.ts";
 import { runFleet } from "../testing/fake_environment.ts";
