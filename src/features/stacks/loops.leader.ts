@@ -29,7 +29,6 @@ function reconcileWith(
 /** Follows the tasks of each open deployment, and decides whether it succeeds or fails. */
 const deploymentReconciler: Reconciler = {
   name: "deployments",
-  decidesEarly: true,
   tables: ["deployment", "service", "task", "node"],
   allKeys: openDeployments,
   keysOf: affectedDeployments,

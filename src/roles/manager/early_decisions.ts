@@ -47,7 +47,9 @@ export class EarlyDecisions {
     const isFollowed = (change: Change) => loops.some((loop) => follows(loop, change));
     const beganMs = this.#clock.monotonic();
     const hasTime = this.#paidAtMs - beganMs < MAX_SAVED_MS / TIME_SHARE;
-    if (!hasTime || !written.changes.some(isFollowed)) return propose(written.bytes);
+    // The history names the apps that a node has when it is lost or drained.
+    const changesNode = written.changes.some(({ table }) => table === "node");
+    if (!hasTime || changesNode || !written.changes.some(isFollowed)) return propose(written.bytes);
     const entry = new NextEntry(this.#store, nowMs, written.bytes);
     const turns = loops.map((loop) => new EarlyTurns(loop, entry));
     for (let round = 0; round < MAX_ROUNDS; round++) {

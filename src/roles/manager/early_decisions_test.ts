@@ -165,6 +165,20 @@ Deno.test("the end of a task has its own entry, so that watchers see it", async 
   assert.deepEqual(seen, ["failed, desired running", "failed, desired shutdown"]);
 });
 
+Deno.test("the loss of a node has its own entry, so that watchers see the tasks that it had", async () => {
+  using leader = await Leader.start();
+  void leader.create("web");
+  await leader.commitAll();
+  const node = leader.store.get("node", "n1")!;
+  let wanted: string[] = [];
+  leader.store.onApply(() => {
+    wanted = [...leader.store.tasksOfNode("n1")].map(({ DesiredState }) => DesiredState);
+  }, ["node"]);
+  void leader.writer.write((tx) => tx.update("node", { ...node, Status: { State: "down" } }));
+  await leader.commitAll();
+  assert.deepEqual(wanted, ["running"]);
+});
+
 Deno.test("a service with many replicas is left to the loops' own passes", async () => {
   using leader = await Leader.start();
   void leader.create("web", 500);

@@ -37,6 +37,8 @@ Deno.test("the restarts of independent services share their entries", async () =
 
 Deno.test("restart, stop and start of one service need few entries", async () => {
   await using world = await LiveWorld.start(apps(1));
+  // The first change within the deployment's watch would also store the end of that watch.
+  await world.sim.pass(600);
   for (const [line, most] of [["restart", 4], ["stop", 2], ["start", 2]] as const) {
     const { entries } = await workOf(world, line);
     assert.ok(entries <= most, `${line}: ${entries} entries`);
