@@ -376,29 +376,22 @@ async function engineAway(host: LabHost): Promise<void> {
 }
 
 async function noPermission(host: LabHost): Promise<void> {
+  // Only root can read the modules' cache, so the program gives up its rights after the import.
   const script = `
-    const { Engine, engineCall } = await import(Deno.args[0]);
-    try { await engineCall(new Engine(Deno.args[1]), "GET", "/_ping"); }
+    import process from "node:process";
+    import { Engine, engineCall } from "@/src/adapters/docker/engine.ts";
+    process.setgid(65534);
+    process.setuid(65534);
+    try { await engineCall(new Engine(Deno.args[0]), "GET", "/_ping"); }
     catch (error) { console.log(error.kind + ": " + error.message); }
     Deno.exit(0);
   `;
-  const url = new URL("../../../src/adapters/docker/engine.ts", import.meta.url).pathname;
-  const folder = await Deno.makeTempDir();
-  await Deno.writeTextFile(`${folder}/try.ts`, script);
-  await Deno.chmod(folder, 0o755);
   const { stdout } = await new Deno.Command("setpriv", {
-    args: [
-      ...["--reuid", "65534", "--regid", "65534", "--clear-groups", "--no-new-privs"],
-      ...["--inh-caps=-all", "--bounding-set=-all"],
-      ...[Deno.execPath(), "run", "--no-lock", "--no-config", "-A", `${folder}/try.ts`],
-      ...[url, host.layout.engineSocket],
-    ],
-    env: { HOME: folder, DENO_DIR: `${folder}/deno` },
+    args: ["--clear-groups", Deno.execPath(), "eval", script, host.layout.engineSocket],
     stdin: "null",
     stdout: "piped",
     stderr: "inherit",
   }).output();
-  await Deno.remove(folder, { recursive: true });
   assert.match(
     new TextDecoder().decode(stdout),
     /^forbidden: no permission on the engine's socket/,
