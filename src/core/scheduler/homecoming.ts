@@ -132,12 +132,16 @@ export function homecomingActions(view: View, app: string, state: AwayFromHome):
   const { runsOn, homecoming: { kind } } = state;
   if (kind === "when-back" || kind === "soon" || !isReady(view, runsOn.id)) return [];
   if (projectData(view, app).some(({ name }) => reservationOf(view.get("volume", name)))) return [];
+  if (isBeingDeployed(view, app)) return [];
   const home = homeNodeOf(view, recordOfProject(view, app)!.Away!);
   const [label, node] = home
     ? ["Bring home…", home]
     : [`Stay on ${runsOn.name}…`, view.get("node", runsOn.id)!];
   return takesApps(node) ? [moveAction(label, app, node.ID)] : [];
 }
+
+const isBeingDeployed = (view: View, app: string): boolean =>
+  [...view.all("job")].some((job) => job.Kind === "deployment" && job.Stack === app);
 
 const takesApps = (node: Node): boolean =>
   node.Status.State === "ready" && (node.Spec.Availability ?? "active") === "active";

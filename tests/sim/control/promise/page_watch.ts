@@ -160,7 +160,11 @@ function refusalOf(world: World, nowMs: number, { Page }: Action): string | unde
       perform(context, "job.cancel", { name, of: "stack", kinds: ["update", "rollback"] });
     } else if (dialog === "demote") changeNode({ Role: "worker" });
     else if (dialog === "activate") changeNode({ Availability: "active" });
-    else if (dialog === "failover") {
+    else if (page === "service" && dialog === "rollback") {
+      const { Version, Spec: spec } = tx.get("service", name)!;
+      const args = { id: name, version: Version.Index, spec, rollback: "previous" } as const;
+      perform(context, "service.update", args);
+    } else if (dialog === "failover") {
       const plan = failoverPlan(tx, name, { nowMs, silent: [] });
       if (plan.Kind !== "from-copies") return JSON.stringify(plan);
     } else if (!FORMS.includes(dialog)) return "the simulation does not know it";
