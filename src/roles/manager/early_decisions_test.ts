@@ -201,7 +201,10 @@ Deno.test("a leader that has used up its time for early decisions makes none for
       return { changes: [] };
     },
   });
-  const entriesFor = (name: string) => (void leader.create(name), leader.commitAll());
+  const entriesFor = (name: string) => {
+    void leader.create(name);
+    return leader.commitAll();
+  };
   slowMs = 200;
   assert.equal(await entriesFor("first"), 1);
   assert.ok(await entriesFor("second") > 1);
